@@ -142,6 +142,13 @@ struct conf_cluster {
         size_t n_members;
 };
 
+/* In the order of type_service_settings' words. */
+enum conf_service_settings {
+        CONF_SETTINGS_NONE,
+        CONF_SETTINGS_ALL,
+        CONF_SETTINGS_SAFE,
+};
+
 /* What all databases have; the first member of the structure of each kind. */
 struct conf_database {
         const char *kind; /* the name of its block, "postgres" */
@@ -161,6 +168,7 @@ struct conf_database {
         unsigned fall;
         uint64_t clone_max_rate; /* bytes a second; 0: no limit */
         bool keep_diverged; /* the data directory is renamed, not removed, before a clone */
+        enum conf_service_settings service_settings;
 };
 
 /* Whether its agent is one of failoverd's own programs, and not a command. */
@@ -196,7 +204,6 @@ struct conf_postgres {
         char *sslrootcert, *sslcert, *sslkey; /* "": libpq's default */
         char *stop_command; /* "": pg_ctl */
         char *clone_command; /* for /bin/sh -c; "": pg_basebackup */
-        bool service_settings;
         char *upstream; /* of a standby cluster, for libpq; "": only the archive */
         char *upstream_slot; /* "": none */
         unsigned rejoin; /* bits of enum conf_rejoin */

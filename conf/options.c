@@ -122,6 +122,10 @@ const struct conf_section conf_sections[] = {
 #define CLONE_MAX_RATE(kind) \
         { (kind), "clone_max_rate", &type_size, AGENT(clone_max_rate), BY_RELOAD, SHARED, RANGE(0, MIB(1024)), .defaults = { "0" }, \
           .meaning = "How much a clone may copy in a second. 0 means no limit. A change applies to the next clone." }
+#define SERVICE_SETTINGS(kind) \
+        { (kind), "service_settings", &type_service_settings, AGENT(service_settings), BY_RELOAD, .defaults = { "safe" }, \
+          .meaning = "Which settings this node accepts from \"failoverctl settings\". With safe, only those that name no program, library or path, and weaken neither logins nor durability. With true, anyone who may change the settings controls the database." }
+
 #define KEEP_DIVERGED(kind) \
         { (kind), "keep_diverged", &type_bool, AGENT(keep_diverged), BY_RELOAD, SHARED, .defaults = { "true" }, \
           .meaning = "Whether to keep what a rejoin discards: the old data directory after a clone, and the rows and evidence of lost transactions." }
@@ -343,8 +347,7 @@ const struct conf_option conf_options[] = {
           .meaning = "A command that stops the database. Without one, or if the shutdown has not begun after 2 s, the agent sends a signal." },
         { "postgres", "clone_command", &type_text, POSTGRES(clone_command), BY_RELOAD, .defaults = { "" },
           .meaning = "A shell command that clones a standby by restoring a backup into the empty directory $PGDATA. If the command does not produce a working standby, failoverd uses pg_basebackup." },
-        { "postgres", "service_settings", &type_bool, POSTGRES(service_settings), BY_RELOAD, .defaults = { "false" },
-          .meaning = "Whether this node applies the settings stored with \"failoverctl settings\". Anyone who may change those settings can run commands as the database's user." },
+        SERVICE_SETTINGS("postgres"),
         { "postgres", "upstream", &type_conninfo, POSTGRES(upstream), BY_RELOAD, .defaults = { "" },
           .meaning = "The server that the service follows while it is a standby cluster, as a libpq connection string. Without one, it follows only the archive." },
         { "postgres", "upstream_slot", &type_slot, POSTGRES(upstream_slot), BY_RELOAD, .defaults = { "" },
@@ -385,6 +388,7 @@ const struct conf_option conf_options[] = {
         START_COMMAND("mysql"),
         { "mysql", "stop_command", &type_command, MYSQL(stop_command), BY_RELOAD, .defaults = { "" },
           .meaning = "A command that stops the database. By default, the agent sends a signal. It also sends the signal if the shutdown has not begun 2 s after the command started." },
+        SERVICE_SETTINGS("mysql"),
         HEALTH_OPTIONS("mysql"),
         { "mysql", "rejoin", &type_mysql_rejoin, MYSQL(rejoin), BY_RELOAD, SHARED, .defaults = { "clone" },
           .meaning = "How a former master discards transactions that the new one lacks: by a clone, by undoing them (flashback, MariaDB only), by the first of these that works, or by hand." },

@@ -114,7 +114,7 @@ static const char *translate(const char *block, const char *name)
                 { NULL, "initdb", "write initdb_options in the postgres block" },
                 { NULL, "authentication", "write replication_user and passfile in the postgres block" },
                 { NULL, "pgpass", "write passfile in the postgres block" },
-                { NULL, "parameters", "write service_settings = true in the postgres block, and use failoverctl settings" },
+                { NULL, "parameters", "use failoverctl settings" },
                 { NULL, "pg_hba", "write service_settings = true in the postgres block, and use failoverctl settings" },
                 { NULL, "standby_cluster", "write upstream in the postgres block" },
                 { NULL, "callbacks", "write a hook block in the service block, or a handler block in the gossip block" },

@@ -22,6 +22,9 @@ static void read_setting(const struct conf_option *o, const void *field, struct 
         } else if (o->type == &type_trust) {
                 ret->form = CONF_TRUTH;
                 ret->number = *(const unsigned *)field != CONF_TRUST_REFUSED;
+        } else if (o->type == &type_service_settings) {
+                ret->form = CONF_TRUTH;
+                ret->number = *(const unsigned *)field == CONF_SETTINGS_ALL;
         } else if (o->type->words) {
                 ret->form = CONF_TEXT;
                 ret->text = o->type->words[*(const unsigned *)field];
@@ -38,6 +41,15 @@ static struct conf_setting trust_warning(const void *field)
         return (struct conf_setting){ .name = "trust_members_warns",
                                       .form = CONF_TRUTH,
                                       .number = *(const unsigned *)field == CONF_TRUST_WARNED,
+                                      .text = "" };
+}
+
+/* Likewise, an agent that does not know service_settings = safe is told false. */
+static struct conf_setting safe_settings(const void *field)
+{
+        return (struct conf_setting){ .name = "service_settings_safe",
+                                      .form = CONF_TRUTH,
+                                      .number = *(const unsigned *)field == CONF_SETTINGS_SAFE,
                                       .text = "" };
 }
 
@@ -74,8 +86,9 @@ static void each_setting(const char *kind, const void *block,
                         tell_sslmode(setting, function, userdata);
                 else
                         function(&setting, userdata);
-                if (o->type == &type_trust) {
-                        setting = trust_warning(field);
+                if (o->type == &type_trust || o->type == &type_service_settings) {
+                        setting = o->type == &type_trust ? trust_warning(field)
+                                                         : safe_settings(field);
                         function(&setting, userdata);
                 }
         }

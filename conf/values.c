@@ -429,6 +429,7 @@ static const char *const fence_failures[] = { "promote", "wait", NULL };
 static const char *const watchdog_modes[] = { "off", "automatic", "required", NULL };
 static const char *const modes[] = { "automatic", "manual", NULL };
 static const char *const replications[] = { "async", "sync", "strict", NULL };
+static const char *const service_settings[] = { "false", "true", "safe", NULL };
 static const char *const trusts[] = { "false", "true", "warn", NULL };
 static const char *const tls_uses[] = { "false", "true", "auto", NULL };
 static const char *const sslmodes[] = { "disable", "prefer", "require", "verify-ca", "verify-full", "auto", NULL };
@@ -576,6 +577,10 @@ const struct conf_type type_tls_use = {
 const struct conf_type type_trust = {
         .noun = "a choice", .accepted = "true, false or warn",
         .size = sizeof(unsigned), .parse = parse_trust, .print = show_choice, .words = trusts, .is_bare = true,
+};
+const struct conf_type type_service_settings = {
+        .noun = "a choice", .accepted = "true, false or safe",
+        .size = sizeof(unsigned), .parse = parse_trust, .print = show_choice, .words = service_settings, .is_bare = true,
 };
 const struct conf_type type_sslmode = {
         .noun = "a TLS mode", .accepted = "auto, disable, prefer, require, verify-ca or verify-full",

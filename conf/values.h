@@ -78,7 +78,7 @@ extern const struct conf_type type_gate;
 extern const struct conf_type type_fencing, type_fence_failure, type_watchdog_mode;
 extern const struct conf_type type_replication;
 extern const struct conf_type type_sync_site;
-extern const struct conf_type type_tls_use, type_trust;
+extern const struct conf_type type_tls_use, type_trust, type_service_settings;
 extern const struct conf_type type_sslmode;
 extern const struct conf_type type_mysql_sslmode;
 extern const struct conf_type type_rejoin; /* unsigned: bits of enum conf_rejoin */

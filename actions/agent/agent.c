@@ -134,6 +134,7 @@ static void take_later_hello(struct agent *a, const json_t *message)
         if (a->database->follow)
                 a->database->follow(a);
         protection_follow(a);
+        service_try_again(a);
         tasks_hurry(a);
         start_ticks(a);
 }
@@ -195,12 +196,6 @@ static void take_sync(struct agent *a, const json_t *message)
         sync_look(a);
 }
 
-static void take_settings(struct agent *a, const json_t *message)
-{
-        if (a->database->take_settings)
-                a->database->take_settings(a, message);
-}
-
 static void take_upgrade(struct agent *a, const json_t *message)
 {
         if (a->database->take_upgrade)
@@ -221,7 +216,7 @@ static const struct {
         { "hello", take_hello, false },    { "hold", hold_take, true },
         { "release", hold_release, true }, { "run", take_run, true },
         { "retire", take_retire, false },  { "sync", take_sync, true },
-        { "settings", take_settings, true }, { "cancel", take_cancel, true },
+        { "settings", service_take, true }, { "cancel", take_cancel, true },
         { "upgrade", take_upgrade, true }, { "protect", protection_take_order, true },
         { "terms", protection_take_terms, true },
 };
@@ -294,6 +289,7 @@ void agent_free(struct agent *a)
         process_cancel(a->upgrade.trial);
         sync_yield(a);
         tasks_done(a);
+        service_done(a);
         a->database->done(a);
         cadence_done(&a->health.tick);
         if (a->watch.ended)

@@ -17,6 +17,7 @@
 #include "actions/agent/report/mastership.h"
 #include "actions/agent/report/report.h"
 #include "actions/agent/report/unflushed.h"
+#include "actions/agent/service.h"
 #include "actions/agent/settings.h"
 #include "actions/agent/step.h"
 #include "actions/agent/sync.h"
@@ -75,6 +76,7 @@ struct agent {
         struct disk disk;
         struct upgrade upgrade;
         struct sync sync;
+        struct service service;
         struct attempts attempts;
         struct proofs proofs;
         struct mastership mastership;

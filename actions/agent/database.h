@@ -19,6 +19,7 @@
 #include "actions/agent/work.h"
 
 struct environment;
+struct service_ways;
 
 enum role {
         ROLE_UNKNOWN, /* the server has not said it */
@@ -50,8 +51,6 @@ struct database {
         void (*done)(struct agent *a); /* releases a->server, if it is there, and what is in it */
         void (*begin)(struct agent *a); /* this is the agent that acts from now on */
         void (*follow)(struct agent *a); /* the settings or the members have changed; or NULL */
-        /* takes a "settings" message, with what all databases of the service share; or NULL */
-        void (*take_settings)(struct agent *a, const json_t *message);
         /* takes an "upgrade" message, with a request about a major upgrade; or NULL */
         void (*take_upgrade)(struct agent *a, const json_t *message);
         /* the agent is to end: calls agent_exit(), now or soon; or NULL */
@@ -163,6 +162,7 @@ struct database {
 
         const struct password_ways *passwords; /* for passwords_task */
         const struct protection_ways *protection;
+        const struct service_ways *service; /* or NULL */
         /*
          * Sends the tail of the log (tail.h) to one standby, in a job, while no server runs here; or NULL. Returns 0,
          * or fails the job; the standby then gets the reason.

@@ -284,6 +284,10 @@ int settings_parse(const json_t *hello, const struct settings_kind *kind, struct
                            !json_is_true(json_object_get(config, "trust_members_warns"));
         s.has_automatic_tls = json_is_true(json_object_get(config, "sslmode_is_auto")) &&
                               !json_is_string(json_object_get(config, "sslrootcert"));
+        if (!json_is_false(json_object_get(config, "service_settings")))
+                s.service_settings = SERVICE_SETTINGS_ALL;
+        else if (json_is_true(json_object_get(config, "service_settings_safe")))
+                s.service_settings = SERVICE_SETTINGS_SAFE;
         TRY(take_rejoin(config, &s, why));
         TRY(check(&s, why));
         TRY(kind->read_own(config, &s, why));
@@ -300,6 +304,7 @@ void settings_follow(struct settings *s, struct settings *next)
                         memory_swap((char *)s + row->offset, (char *)next + row->offset, row->size);
         s->trusts_members = next->trusts_members;
         s->has_automatic_tls = next->has_automatic_tls;
+        s->service_settings = next->service_settings;
         s->may_rewind = next->may_rewind;
         s->may_clone = next->may_clone;
         s->may_flash_back = next->may_flash_back;

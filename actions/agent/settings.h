@@ -33,6 +33,9 @@ struct command {
         size_t n;
 };
 
+/* Which of the service's settings this node accepts. */
+enum service_settings { SERVICE_SETTINGS_NONE, SERVICE_SETTINGS_SAFE, SERVICE_SETTINGS_ALL };
+
 struct own_settings;
 
 /* What all databases have, and what is the database's own. */
@@ -64,6 +67,7 @@ struct settings {
         bool may_clone;
         bool may_flash_back;
         bool keep_diverged;
+        enum service_settings service_settings;
         uint64_t clone_max_rate; /* bytes a second; 0: no limit */
         struct member members[MEMBERS_MAX];
         size_t n_members;

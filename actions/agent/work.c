@@ -57,6 +57,7 @@ static int run_job(void *arg)
                           .proofs = proofs,
                           .environment = a->database->environment,
                           .order = *j->order,
+                          .service_settings = a->service.current.has_passed ? a->service.current.texts : NULL,
                           .sync = &a->sync.wanted,
                           .sync_found = a->sync.found,
                           .found = (struct findings *)j->report->found };

@@ -23,6 +23,7 @@ struct agent;
 struct database;
 struct details; /* the database's own part of an order, and of a result */
 struct findings;
+struct memory_guard;
 struct protection;
 struct task;
 
@@ -45,7 +46,8 @@ struct work_order {
         char secret[SECRET_SIZE]; /* of an offer of the log's tail; or empty */
         const struct protection *protection; /* for its tasks, and so are the next two */
         bool is_master, may_set_password;
-        pid_t server; /* for environment_task */
+        pid_t server; /* for environment_task and service_apply_task */
+        const json_t *on_trial; /* a version of the service's settings */
         const struct details *details; /* or NULL */
         struct loan loan;
         bool is_routine; /* the task's last run found nothing wrong, and nothing has changed since */
@@ -74,6 +76,9 @@ struct work {
         const char *const *environment;
         const char *preload; /* a library for the server of work_launch(); or NULL */
         const char *passfile; /* the only one to log in with; NULL: see passwords_find() */
+        const json_t *
+                service_settings; /* the current ones, once they have passed their trial; or NULL */
+        struct memory_guard *guard; /* during memory_guard_run() */
         bool runs_command; /* during work_run_command() */
         struct work_order order;
         const struct sync_wanted *sync;

@@ -91,6 +91,7 @@ static bool does_long_work(const struct agent *a, pid_t pid)
 
 static void forget(struct agent *a)
 {
+        a->server->pending_restart[0] = '\0';
         tasks_forget(a);
         view_forget(a);
         health_forget(a);
@@ -221,6 +222,7 @@ const struct database mysql = {
         .grants = work_grants,
         .passwords = &mysql_passwords,
         .protection = &mysql_protection,
+        .service = &mysql_service,
         .preflight = work_preflight,
         .verify = work_verify,
         .disconnect_standbys = work_disconnect_standbys,

@@ -49,6 +49,7 @@ struct server {
         char package_warning[TEXT_SIZE]; /* see struct findings */
         bool had_drift; /* the last comparison of settings has found a difference */
         char drift_warning[TEXT_SIZE];
+        char pending_restart[TEXT_SIZE]; /* the service's settings that wait for one */
         char settle_warning[TEXT_SIZE];
         char privileged_warning[TEXT_SIZE];
         unsigned hazards; /* of a master, see struct findings */

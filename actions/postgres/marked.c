@@ -37,7 +37,7 @@ void server_follow_paths(struct agent *a)
         a->attempts = (struct attempts){ 0 };
         a->unflushed = (struct unflushed){ 0 };
         a->server->unit = (struct unit){ 0 };
-        a->server->service.current.again = INSTANT_NEVER; /* a trial may end differently now */
+        service_try_again(a);
         a->server->access.is_wanted = true;
         crash_forget(a);
         server_check_copy(a);

@@ -163,7 +163,6 @@ static int read_own(const json_t *config, struct settings *s, char *why)
             take_installation(config, s, why) < 0)
                 return -EINVAL;
         own->demands_password = json_is_false(json_object_get(config, "trust_members"));
-        own->takes_service_settings = !json_is_false(json_object_get(config, "service_settings"));
         if (own->socket_dir[0] == '\0')
                 snprintf(own->socket_dir, sizeof(own->socket_dir), "/var/run/postgresql");
         snprintf(own->dbname, sizeof(own->dbname), "postgres");
@@ -175,7 +174,6 @@ static void follow_own(struct own_settings *own, const struct own_settings *next
         own->tls = next->tls;
         own->ignores_commands = next->ignores_commands;
         own->demands_password = next->demands_password;
-        own->takes_service_settings = next->takes_service_settings;
         memcpy(own->initdb_options, next->initdb_options, sizeof(own->initdb_options));
         memcpy(own->upstream, next->upstream, sizeof(own->upstream));
         memcpy(own->upstream_slot, next->upstream_slot, sizeof(own->upstream_slot));

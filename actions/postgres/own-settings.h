@@ -17,15 +17,11 @@ struct tls_settings {
         char rootcert[PATH_SIZE], cert[PATH_SIZE], key[PATH_SIZE];
 };
 
-struct service_files;
-
 struct own_settings {
         struct tls_settings tls;
         char clone_command[4 * PATH_SIZE]; /* for the shell; or empty */
         char initdb_options[SETTING_SIZE]; /* quoted as in a shell */
         bool demands_password; /* otherwise a missing one is a warning, unless the members are trusted */
-        bool takes_service_settings;
-        const struct service_files *service_files; /* that have passed their trial here; or NULL */
         char upstream[SETTING_SIZE]; /* of a standby cluster, for libpq; empty: only the archive */
         char upstream_slot[NAME_SIZE]; /* or empty */
         struct installation configured; /* before own_settings_resolve() */

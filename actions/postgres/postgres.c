@@ -102,7 +102,6 @@ static void done(struct agent *a)
         cancels_done(a);
         latch_done(a);
         guard_end(a);
-        service_done(a);
         preview_done(a);
         session_free(s->watching);
         session_free(s->acting);
@@ -138,7 +137,6 @@ static void begin(struct agent *a)
 
 static void follow(struct agent *a)
 {
-        a->server->service.current.again = INSTANT_NEVER; /* a trial may end differently now */
         a->server->upstream.may_have_changed = true;
         a->server->access.is_wanted = true;
 }
@@ -263,7 +261,7 @@ const struct database postgres = {
         .done = done,
         .begin = begin,
         .follow = follow,
-        .take_settings = service_take,
+        .service = &postgres_service,
         .take_upgrade = preview_take,
         .leave = guard_leave,
 

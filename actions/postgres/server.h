@@ -269,7 +269,6 @@ struct server {
         struct upstream upstream;
         struct access access;
         struct round round;
-        struct service service;
         struct previewing preview;
         struct idle_slots idle_slots;
         char archive_warning[TEXT_SIZE]; /* a warning of WAL that waits for the archive, or empty */

@@ -61,9 +61,11 @@ static json_t *settings_json(const struct api *a, const struct api_target *t)
 {
         json_auto_t *current = settings_version(a->engine, t->conf->name, "current");
         json_auto_t *proposed = settings_version(a->engine, t->conf->name, "proposed");
-        json_t *nodes = json_array();
+        json_t *nodes = json_array(), *sections = json_array();
         struct node_service_view v;
 
+        for (const char *const *name = settings_sections(t->conf); name && *name; name++)
+                (void)json_array_append_new(sections, json_string(*name));
         node_service_view(engine_node(a->engine), t->service, clock_now(), &v);
         for (size_t i = 0; i < t->conf->n_members; i++) {
                 node_id id = t->conf->members[i];
@@ -84,18 +86,17 @@ static json_t *settings_json(const struct api *a, const struct api_target *t)
                                   state_json(report, "proposed", takes_part ? proposed : NULL),
                                   "pending_restart", json_object_get(report, "pending_restart")));
         }
-        return json_pack("{s:s, s:O?, s:O?, s:o}", "service", t->conf->name, "current", current,
-                         "proposed", proposed, "nodes", nodes);
+        return json_pack("{s:s, s:o, s:O?, s:O?, s:o}", "service", t->conf->name, "sections",
+                         sections, "current", current, "proposed", proposed, "nodes", nodes);
 }
 
 static bool has_settings(struct http_request *r, const struct api_target *t)
 {
-        if (conf_service_postgres(t->conf))
+        if (settings_sections(t->conf))
                 return true;
-        api_reply_error(
-                r, HTTP_BADREQUEST,
-                "service %s has no postgres block; only PostgreSQL's settings can be shared",
-                t->conf->name);
+        api_reply_error(r, HTTP_BADREQUEST,
+                        "service %s has no postgres or mysql block, and so no settings to share",
+                        t->conf->name);
         return false;
 }
 
@@ -145,13 +146,23 @@ static void on_written(struct call *c, const struct node_effect *answer)
         call_end(c);
 }
 
-/* Stores the two texts of @version under @name, with the conditions of @command. */
+/* A new object with just the texts of @version, or NULL if it lacks one. */
+static json_t *texts_of(const struct api_target *t, const json_t *version)
+{
+        json_auto_t *texts = json_object();
+
+        for (const char *const *name = settings_sections(t->conf); *name; name++)
+                if (!message_get_string(version, *name) ||
+                    json_object_set(texts, *name, json_object_get(version, *name)) < 0)
+                        return NULL;
+        return json_incref(texts);
+}
+
+/* Stores the texts of @version under @name, with the conditions of @command. */
 static void store_version(struct api *a, struct http_request *r, const struct api_target *t,
                           const char *name, const json_t *version, struct store_key_command command)
 {
-        json_auto_t *texts = json_pack("{s:O, s:O}", "postgresql.conf",
-                                       json_object_get(version, "postgresql.conf"), "pg_hba.conf",
-                                       json_object_get(version, "pg_hba.conf"));
+        json_auto_t *texts = texts_of(t, version);
         _cleanup_(freep) char *value = json_dumps(texts, JSON_COMPACT);
         char path[SETTINGS_PATH_SIZE];
         struct call *c;
@@ -179,15 +190,19 @@ static json_t *body_of(const struct http_request *r)
 
 void api_settings_propose(struct api *a, struct http_request *r, const struct api_target *t)
 {
+        const char *const *sections = settings_sections(t->conf);
         json_auto_t *body = body_of(r);
+        json_auto_t *texts = sections ? texts_of(t, body) : NULL;
 
         if (!has_settings(r, t))
                 return;
-        if (!message_get_string(body, "postgresql.conf") ||
-            !message_get_string(body, "pg_hba.conf"))
-                api_reply_error(
-                        r, HTTP_BADREQUEST,
-                        "send application/json with the strings \"postgresql.conf\" and \"pg_hba.conf\"");
+        if (!texts && sections[1])
+                api_reply_error(r, HTTP_BADREQUEST,
+                                "send application/json with the strings \"%s\" and \"%s\"",
+                                sections[0], sections[1]);
+        else if (!texts)
+                api_reply_error(r, HTTP_BADREQUEST, "send application/json with the string \"%s\"",
+                                sections[0]);
         else if (!store_lease(api_store(a), t->conf->name))
                 refuse(r, json_string("the service has never had a master: bootstrap it first"));
         else

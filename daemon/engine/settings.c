@@ -9,6 +9,16 @@
 #include "election/base/cleanup.h"
 #include "system/link.h"
 
+const char *const *settings_sections(const struct conf_service *service)
+{
+        static const char *const postgres[] = { "postgresql.conf", "pg_hba.conf", NULL };
+        static const char *const mysql[] = { "mysqld", NULL };
+
+        if (conf_service_postgres(service))
+                return postgres;
+        return service->database && strcmp(service->database->kind, "mysql") == 0 ? mysql : NULL;
+}
+
 void settings_path_of(const char *service, const char *name, char ret[static SETTINGS_PATH_SIZE])
 {
         (void)snprintf(ret, SETTINGS_PATH_SIZE, SETTINGS_DIRECTORY "/%s/%s", service,
@@ -95,7 +105,7 @@ static void look(struct engine *e, size_t service)
         struct engine_settings *s = &e->settings[service];
         uint64_t current, proposed;
 
-        if (!conf_service_postgres(conf) || !conf_service_has_member(conf, e->conf->self) ||
+        if (!settings_sections(conf) || !conf_service_has_member(conf, e->conf->self) ||
             !node_is_current(e->node))
                 return;
         current = key_of(e, conf->name, "current").modified;

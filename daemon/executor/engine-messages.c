@@ -138,22 +138,17 @@ static void on_news_for_agent(struct executor *x, struct service *s, json_t *mes
 static void on_standing(struct executor *x, struct service *s, json_t *message)
 {
         (void)x;
-        if (conf_service_postgres(s->conf))
-                agent_tell_standing(service_database(s), message);
-}
-
-static void on_protect(struct executor *x, struct service *s, json_t *message)
-{
-        (void)x;
         if (service_database(s))
                 agent_tell_standing(service_database(s), message);
 }
 
 static void on_upgrade(struct executor *x, struct service *s, json_t *message)
 {
+        if (!conf_service_postgres(s->conf))
+                return;
         if (json_object_get(message, "request"))
                 on_standing(x, s, message);
-        else if (conf_service_postgres(s->conf))
+        else
                 agent_withdraw_standing(service_database(s), message);
 }
 
@@ -267,7 +262,7 @@ static const struct {
         { "diverged", true, on_diverged },
         { "knock", false, on_syn_probe },
         { "upgrade", true, on_upgrade },
-        { "protect", true, on_protect },
+        { "protect", true, on_standing },
         { "terms", true, on_news_for_agent },
         { "config", false, on_config },
         { "restart", false, on_restart },

@@ -197,10 +197,10 @@ static const struct ctl_command setup[] = {
           "clone orders",
           "Waits until the local database streams from the master, or prints what failed. On a terminal, it asks "
           "before it replaces a healthy standby." },
-        { "settings", "[SERVICE] [edit|set|unset|load|check]", "show or change the PostgreSQL settings of all nodes",
+        { "settings", "[SERVICE] [edit|set|unset|load|check]", "show or change the database's settings on all nodes",
           1, CTL_ARGUMENTS_MAX, CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_settings,
           "settings orders set work_mem=64MB",
-          "edit\topen $EDITOR on the lines for postgresql.conf and pg_hba.conf\n"
+          "edit\topen $EDITOR on the lines for postgresql.conf and pg_hba.conf, or for [mysqld]\n"
           "set NAME=VALUE...\tchange settings\n"
           "unset NAME...\tremove settings\n"
           "load FILE\treplace all lines\n"

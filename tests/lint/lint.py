@@ -29,7 +29,7 @@ PUBLIC = {
               "jobs/place.h", "own-log.h", "report/loss.h", "report/replay.h", "settings.h", "jobs/environment.h",
               "jobs/swap.h", "jobs/tree.h", "passwords.h", "report/mastership.h", "report/unflushed.h",
               "work.h", "jobs/transfer.h", "jobs/listen.h", "tail.h", "report/bypass.h", "protection.h",
-              "terms.h", "jobs/certificate.h"],
+              "terms.h", "jobs/certificate.h", "jobs/memory-guard.h", "service.h"],
     "ground": None,
     "tls": ["tls.h", "authority.h", "certificate.h", "invitation.h"],
     "etcd": ["etcd.h"],
@@ -102,7 +102,8 @@ ACYCLIC_ROOMS = {
     "agent": ["jobs", "report", "hold"],
     "postgres": ["formats", "jobs/base", "jobs/config", "jobs/probes", "jobs/wal", "jobs/slots", "jobs/lost",
                  "jobs/rejoin", "jobs/setup", "jobs/upgrade", "jobs/preview", "jobs", "tasks"],
-    "mysql": ["formats", "base", "jobs/base", "jobs/data", "jobs/rejoin", "jobs/setup", "jobs", "tasks", "."],
+    "mysql": ["formats", "base", "jobs/base", "jobs/data", "jobs/service", "jobs/rejoin", "jobs/setup", "jobs",
+              "tasks", "."],
 }
 
 CLOCKS = re.compile(r"\b(clock_gettime|gettimeofday|time)\(")

@@ -12,17 +12,19 @@
 
 #include "actions/agent/database.h"
 #include "actions/agent/jobs/environment.h"
+#include "actions/agent/jobs/memory-guard.h"
 #include "actions/agent/work.h"
 #include "election/base/buffer.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"
 #include "system/files.h"
 #include "system/fork.h"
+#include "system/oom.h"
 #include "system/program.h"
 
 enum {
         OUTPUT_MAX = 1024 * 1024, /* of a program whose output is read */
-        ARGS_MAX = 80,
+        ARGS_MAX = 256,
         VARIABLES_MAX = 16,
 };
 
@@ -33,6 +35,7 @@ struct invocation {
         const char *environment[VARIABLES_MAX + 1];
         struct environment of_server;
         pid_t parent;
+        struct memory_guard *guard; /* or NULL */
 };
 
 struct output {
@@ -44,6 +47,10 @@ static int prepare(const struct program *p)
 {
         const struct invocation *c = p->userdata;
 
+        if (c->guard) {
+                c->guard->watched = getpid();
+                oom_offer();
+        }
         return fork_die_with(c->parent, SIGKILL);
 }
 
@@ -66,6 +73,7 @@ static int invocation_init(struct invocation *c, const struct work *w, const cha
                 .program = { path, c->argv, c->environment, prepare, complain, c },
                 .argv = { path },
                 .parent = getpid(),
+                .guard = w->guard,
         };
         for (size_t i = 0; args[i]; i++) {
                 if (i == ARGS_MAX)

@@ -217,3 +217,24 @@ void rows_add_received(struct gtid_set *set, const char *written, const char *re
 #define TABLE_DIFFERENCES SCHEMA ".differences"
 
 extern const char *const tables_sql[]; /* makes those that are missing; NULL at the end */
+
+/* --- service-lines.c: What "failoverctl settings" has stored. */
+
+enum { SERVICE_LINES_MAX = 100, SERVICE_VALUE_MAX = 2000 /* bytes */ };
+
+/* A new object with each option's value under its name, which has underscores. Or NULL, and @why names the line. */
+json_t *service_lines_parse(const char *text, char why[static TEXT_SIZE]);
+
+/* The other name that the variable of @option may have, or @option. */
+const char *service_lines_alias(const char *option);
+
+/* --- service-names.c */
+
+enum service_name {
+        SERVICE_NAME_SAFE,
+        SERVICE_NAME_TRUSTED, /* it needs service_settings = true */
+        SERVICE_NAME_MANAGED, /* by failoverd */
+        SERVICE_NAME_LOCAL, /* or unknown */
+};
+
+enum service_name service_name_judge(const char *name);

@@ -76,7 +76,12 @@ struct findings {
         char package_warning[TEXT_SIZE]; /* what is wrong with the installed packages; or empty */
         bool knows_difference, differs; /* this standby from its master; see differences.c */
         bool knows_drift; /* the next is valid */
-        char drift[TEXT_SIZE]; /* the settings that differ from the upstream's; or empty */
+        char drift
+                [TEXT_SIZE]; /* which settings differ from the upstream's, or why that is unknown; or empty */
+        bool is_unreachable; /* the job could not log in */
+        bool has_new_settings; /* the server has just got a version of the service's settings */
+        bool knows_pending_restart; /* the next is valid */
+        char pending_restart[TEXT_SIZE];
         bool knows_hazards; /* the next two are valid, even if the job has failed */
         unsigned hazards; /* HAZARD_ flags */
         struct hazard_texts hazard_texts;
@@ -124,6 +129,8 @@ work_job work_grants; /* prints the statements that make our accounts */
 work_job work_preflight; /* tells what the server lacks, and changes nothing */
 work_job work_find_admin_port; /* and tries to log in there */
 work_job work_verify; /* compares the tables of the standbys with those of order.primary */
+work_job work_service_trial; /* whether a server would work with order.on_trial */
+work_job work_service_apply; /* puts w->service_settings in force in the running server */
 work_job work_bootstrap; /* our own tables and accounts in the running server */
 
 extern const struct password_ways mysql_passwords;

@@ -12,10 +12,15 @@
 #include "election/base/cleanup.h"
 #include "election/base/crc32c.h"
 #include "election/base/endpoint.h"
+#include "election/base/status/findings.h"
 #include "election/base/words.h"
 #include "system/clock.h"
 
 #define RECHECK (3600 * USEC_PER_SEC) /* of files that seem unchanged */
+
+enum {
+        DRIFT_NAMES_SIZE = FINDING_TEXT_SIZE / 2
+}; /* so that the advice behind them is not cut off */
 
 /* --- Settings */
 
@@ -190,7 +195,25 @@ static void add_drift(struct work *w, const struct drift *d)
 
         memcpy(before, w->found->drift, sizeof(before));
         words_print(w->found->drift, sizeof(w->found->drift), "%s%s%s", before,
-                    before[0] ? ", " : "these settings differ from the master's: ", d->name);
+                    before[0] ? ", " : "", d->name);
+}
+
+static void compare_settings(struct work *w, MYSQL *master)
+{
+        char *text = w->found->drift, names[DRIFT_NAMES_SIZE];
+        int r = drift_find(w, master, add_drift);
+
+        words_print(names, sizeof(names), "%s", text);
+        if (r < 0)
+                words_print(text, TEXT_SIZE,
+                            "its settings cannot be compared with the master's: %s", w->error);
+        else if (names[0] != '\0')
+                words_print(
+                        text, TEXT_SIZE,
+                        "these settings differ from the master's: %s; use \"failoverctl settings set\"",
+                        names);
+        w->found->knows_drift = true;
+        w->is_server_full = false;
 }
 
 int work_try_login(struct work *w)
@@ -198,9 +221,9 @@ int work_try_login(struct work *w)
         _cleanup_(sql_closep) MYSQL *m = NULL;
 
         TRY(sql_probe_member(w, &w->order.primary, &m));
-        /* It shares this login, because firewalls count connections. Other probes report why it fails. */
-        w->found->knows_drift = w->order.is_upstream && drift_find(w, m, add_drift) == 0;
-        w->is_server_full = false;
+        /* It shares this login, because firewalls count connections. */
+        if (w->order.is_upstream)
+                compare_settings(w, m);
         if (w->settings->may_clone && sql_dialect(m)->copy_programs[0])
                 TRY(test_copy_port(w, &w->order.primary));
         return check_rights(w, m, sql_dialect(m)->rights->members, w->settings->replication_user);

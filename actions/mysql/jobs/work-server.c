@@ -22,6 +22,7 @@
 #include "actions/mysql/jobs/data/data.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/rejoin/rejoin.h"
+#include "actions/mysql/jobs/service/service.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"
@@ -163,6 +164,14 @@ static void mend_half_shutdown(struct work *w, const char *reason)
         w->found->is_not_the_data = w->found->is_mended = true;
 }
 
+/* Does what may let the next start succeed. */
+static void mend(struct work *w, const char *reason)
+{
+        mend_half_shutdown(w, reason);
+        if (!w->found->is_mended && kept_withhold(w, reason))
+                w->found->is_not_the_data = w->found->is_mended = true;
+}
+
 static int open_log(struct work *w, char path[static PATH_SIZE])
 {
         char old[PATH_SIZE];
@@ -198,30 +207,25 @@ static int launch(struct work *w, const struct dialect *d, const char *const *mo
                   pid_t *ret)
 {
         const struct settings *s = w->settings;
-        char file[PATH_SIZE + 20], dir[PATH_SIZE + 20], socket[PATH_SIZE + 20], port[20], id[24];
-        const char *argv[6 + MORE_ARGS_MAX + START_ARGS_MAX + 1] = { s->own->server };
-        size_t n = 1;
+        json_auto_t *shared = kept_for_start(w);
+        struct arguments a = { 0 };
 
-        snprintf(file, sizeof(file), "--defaults-file=%s", s->own->config_file);
-        snprintf(dir, sizeof(dir), "--datadir=%s", s->data_dir);
-        snprintf(socket, sizeof(socket), "--socket=%s", s->own->socket);
-        snprintf(port, sizeof(port), "--port=%u", s->port);
+        arguments_add(&a, s->own->server);
         if (s->own->config_file[0] != '\0')
-                argv[n++] = file;
-        argv[n++] = dir;
-        argv[n++] = socket;
-        argv[n++] = port;
-        snprintf(id, sizeof(id), "--server-id=%u", server_id_make(s));
+                arguments_add(&a, work_text("--defaults-file=%s", s->own->config_file));
+        arguments_add(&a, work_text("--datadir=%s", s->data_dir));
+        arguments_add(&a, work_text("--socket=%s", s->own->socket));
+        arguments_add(&a, work_text("--port=%u", s->port));
         if (!w->order.details->has_server_id)
-                argv[n++] = id;
+                arguments_add(&a, work_text("--server-id=%u", server_id_make(s)));
         for (size_t i = 0; i < START_ARGS_MAX && d->start_args[i]; i++)
-                argv[n++] = d->start_args[i];
+                arguments_add(&a, d->start_args[i]);
         for (size_t i = 0; i < MORE_ARGS_MAX; i++)
                 if (more[i])
-                        argv[n++] = more[i];
-        argv[n] = NULL;
+                        arguments_add(&a, more[i]);
+        arguments_add_settings(&a, shared, "*");
         w->preload = group_commit_find_library();
-        return work_launch(w, argv, fd_log, ret);
+        return work_launch(w, a.list, fd_log, ret);
 }
 
 /* Until it lets somebody in, has ended, or is busy with a recovery, which the agent waits for. */
@@ -233,7 +237,7 @@ static int wait_for_server(struct work *w, pid_t pid, const char *log, off_t log
         while (!lets_in(w) && !instant_reached(late, clock_now())) {
                 if (waitpid(pid, NULL, WNOHANG) == pid) {
                         find_reason(w, log, log_size, reason);
-                        mend_half_shutdown(w, reason);
+                        mend(w, reason);
                         return work_fail(w, "the server did not start: %s", reason);
                 }
                 if (!work_wait(w))
@@ -378,7 +382,7 @@ int work_explain(struct work *w)
         char reason[TEXT_SIZE];
 
         find_reason(w, work_state_file(w, SERVER_LOG), 0, reason);
-        mend_half_shutdown(w, reason);
+        mend(w, reason);
         return work_fail(w, "the server exited during startup: %.200s", reason);
 }
 

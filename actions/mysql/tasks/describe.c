@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "actions/mysql/server.h"
+#include "election/base/words.h"
 
 #define USUAL_SPEED 2000 /* transactions that are applied in a second */
 
@@ -185,6 +186,7 @@ void server_describe(const struct agent *a, struct status *ret)
                 return;
         }
         list_findings(a, ret);
+        words_print(ret->facts.pending_restart, FACT_TEXT_SIZE, "%s", a->server->pending_restart);
         if (!v->known)
                 return;
         /* A standby that cannot apply its relay log cannot take over. */

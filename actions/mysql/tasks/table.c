@@ -57,6 +57,11 @@ const struct task_rule mysql_tasks[] = {
         { &protection_store_task, ON_ANYTHING, FINISH, START,    START,    START,     START,     false },
         { &protection_apply_task, ON_ANY_ROLE, CANCEL, CANCEL,   CANCEL,   CANCEL,    CANCEL,    false },
 
+        /* A trial goes on beside a clone, whose first start needs its result. */
+        { &service_trial_task,  ON_OURS,     FINISH,   FINISH,   FINISH,   FINISH,    START,     false },
+        /* It could undo a checkpoint's settings. */
+        { &service_apply_task,  ON_ANY_ROLE, CANCEL,   FINISH,   CANCEL,   CANCEL,    FINISH,    false },
+
         { &environment_task,    ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
 
         /* During a step, the rejoin may still find that the server has diverged. */

@@ -310,3 +310,7 @@ void view_forget(struct agent *a);
 /* --- table.c: When each task may run. */
 
 extern const struct task_rule mysql_tasks[];
+
+/* --- service.c */
+
+extern const struct service_ways mysql_service;

@@ -327,8 +327,8 @@ enum ancestry history_compare(const struct history *h, uint32_t primary_timeline
 
 /* What "failoverctl settings" has stored. */
 struct service_files {
-        char *conf; /* lines for postgresql.conf */
-        char *hba; /* lines for pg_hba.conf */
+        const char *conf; /* lines for postgresql.conf */
+        const char *hba; /* lines for pg_hba.conf */
 };
 
 /* Whether they have a line that only a node or failoverd may write. @ret of @size bytes then says which. */

@@ -116,7 +116,6 @@ struct details {
         char segment[32]; /* of WAL, at which a recovery stands; or empty */
         char target[NAME_SIZE]; /* of a switchover; or empty */
         struct idle_mark idle;
-        const struct service_files *on_trial;
         struct upgrade_request request;
         struct upgrade_order upgrade;
 };
@@ -254,8 +253,8 @@ work_job work_return_to_starters; /* undoes that, and names the unit */
 work_job work_disown;
 work_job work_disconnect_standbys;
 work_job work_access; /* repairs pg_hba.conf and the members' privileges */
-work_job work_service_trial; /* whether a server would work with details->on_trial */
-work_job work_service_apply; /* puts own->service_files in force in the running server */
+work_job work_service_trial; /* whether a server would work with order.on_trial */
+work_job work_service_apply; /* puts w->service_settings in force in the running server */
 work_job work_preview; /* answers details->request */
 work_job work_grants; /* prints the statements that make our roles */
 work_job work_preflight; /* tells what the server lacks, and changes nothing */

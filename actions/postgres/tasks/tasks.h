@@ -307,27 +307,7 @@ void recovery_forget(struct agent *a);
 
 /* --- service.c */
 
-/* The settings of the whole service: tries each version that failoverd tells, and keeps the current one applied. */
-
-struct service_version {
-        uint64_t revision; /* 0: there is none */
-        struct service_files files;
-        bool has_passed; /* its trial */
-        bool is_judged; /* @error is a verdict that can be reported */
-        char error[TEXT_SIZE]; /* of its trial, or of applying it */
-        struct instant again; /* of the next trial */
-};
-
-struct service {
-        struct service_version current, proposed;
-        uint64_t on_trial; /* a revision */
-};
-
-/* A "settings" message. */
-void service_take(struct agent *a, const json_t *message);
-void service_done(struct agent *a);
-
-extern const struct task_kind service_trial_task, service_apply_task;
+extern const struct service_ways postgres_service;
 
 /* --- slots.c: Replication slots. */
 

@@ -71,14 +71,27 @@ enum ctl_exit settings_carry_out(struct ctl *c, struct settings_change change);
  * settings. Results are to be freed.
  */
 
-/* @version has the strings "postgresql.conf" and "pg_hba.conf", or is NULL. */
-char *settings_text_print(const json_t *version);
+enum { SETTINGS_SECTIONS_MAX = 2 };
+
+/* How a database's settings are written. */
+struct settings_form {
+        const char *sections[SETTINGS_SECTIONS_MAX + 1]; /* set and unset change the first */
+        const char *headings; /* for messages */
+        bool is_option_file; /* a dash in a name is an underscore, and a backslash protects a quote */
+};
+
+/* By an answer of the API, or NULL. */
+const struct settings_form *settings_text_form(const json_t *settings);
+
+/* @version has a string for each section, or is NULL. */
+char *settings_text_print(const struct settings_form *f, const json_t *version);
 
 /* A new version, or NULL with the number of the first line that is wrong in @ret_line; 0: it is not UTF-8. */
-json_t *settings_text_parse(const char *text, unsigned *ret_line);
+json_t *settings_text_parse(const struct settings_form *f, const char *text, unsigned *ret_line);
 
 /* @conf with one line for @name, in place of the first that it had. Without @value, it has none. */
-char *settings_text_set(const char *conf, const char *name, const char *value);
+char *settings_text_set(const struct settings_form *f, const char *conf, const char *name,
+                        const char *value);
 
 /* --- lost-sql.c */
 

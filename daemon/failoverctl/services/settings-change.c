@@ -96,6 +96,13 @@ static enum ctl_exit tell_trials(const struct ctl *c, const json_t *settings)
                 if (is_in_state(node, "proposed", "failed"))
                         fprintf(stderr, "failoverctl: %s refuses the settings: %s\n",
                                 text_at(node, "node"), text_at(node, "proposed.error"));
+                if (is_in_state(node, "proposed", "unknown") && bool_at(node, "running") &&
+                    settings_text_form(settings)->is_option_file) {
+                        fprintf(stderr,
+                                "failoverctl: %s has not answered; for MariaDB and MySQL, each node needs failoverd 2.0\n",
+                                text_at(node, "node"));
+                        has_failed = true;
+                }
         }
         if (has_passed && !has_failed)
                 return CTL_YES;

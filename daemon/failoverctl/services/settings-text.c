@@ -1,15 +1,27 @@
 /* What "failoverctl settings" shows and reads. Only the server judges the lines themselves. */
 #include "daemon/failoverctl/services/services.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
 
 #define BLANKS " \t\r"
 
-enum { SECTIONS = 2 };
+enum { SECTIONS = SETTINGS_SECTIONS_MAX };
 
-static const char *const sections[SECTIONS] = { "postgresql.conf", "pg_hba.conf" };
+/* A member of version 1.2 names no sections, and serves only PostgreSQL. */
+const struct settings_form *settings_text_form(const json_t *settings)
+{
+        static const struct settings_form postgres = { { "postgresql.conf", "pg_hba.conf" },
+                                                       "[postgresql.conf] or [pg_hba.conf]",
+                                                       false };
+        static const struct settings_form mysql = { { "mysqld" }, "[mysqld]", true };
+        const char *first = json_string_value(
+                json_array_get(json_object_get(settings, "sections"), 0));
+
+        return first && strcmp(first, mysql.sections[0]) == 0 ? &mysql : &postgres;
+}
 
 static const char *next_line(const char *line)
 {
@@ -34,15 +46,15 @@ static void put_line(struct buffer *b, const char *line)
         buffer_put_u8(b, '\n');
 }
 
-char *settings_text_print(const json_t *version)
+char *settings_text_print(const struct settings_form *f, const json_t *version)
 {
         struct buffer b = { 0 };
 
-        for (size_t i = 0; i < SECTIONS; i++) {
+        for (size_t i = 0; f->sections[i]; i++) {
                 buffer_put_text(&b, i == 0 ? "[" : "\n[");
-                buffer_put_text(&b, sections[i]);
+                buffer_put_text(&b, f->sections[i]);
                 buffer_put_text(&b, "]\n");
-                for (const char *line = text_at(version, sections[i]); *line;
+                for (const char *line = text_at(version, f->sections[i]); *line;
                      line = next_line(line))
                         put_line(&b, line);
         }
@@ -50,12 +62,12 @@ char *settings_text_print(const json_t *version)
 }
 
 /* SECTIONS if @line begins none. */
-static size_t section_of(const char *line)
+static size_t section_of(const struct settings_form *f, const char *line)
 {
-        for (size_t i = 0; i < SECTIONS; i++) {
-                size_t n = strlen(sections[i]);
+        for (size_t i = 0; f->sections[i]; i++) {
+                size_t n = strlen(f->sections[i]);
 
-                if (strncmp(line + 1, sections[i], n) == 0 && line[n + 1] == ']' &&
+                if (strncmp(line + 1, f->sections[i], n) == 0 && line[n + 1] == ']' &&
                     strchr("\n", line[n + 2 + strspn(line + n + 2, BLANKS)]))
                         return i;
         }
@@ -73,20 +85,20 @@ static json_t *take_section(struct buffer *b)
         return json_stringn(text, n);
 }
 
-json_t *settings_text_parse(const char *text, unsigned *ret_line)
+json_t *settings_text_parse(const struct settings_form *f, const char *text, unsigned *ret_line)
 {
         struct buffer lines[SECTIONS] = { 0 };
         size_t section = SECTIONS;
         unsigned number = 0;
-        bool is_wrong = false;
-        json_t *version;
+        bool is_wrong = false, is_text = true;
+        json_t *version = json_object();
 
         for (const char *line = text; *line && !is_wrong; line = next_line(line)) {
                 const char *word = line + strspn(line, BLANKS);
 
                 number++;
                 if (*word == '[') {
-                        section = section_of(word);
+                        section = section_of(f, word);
                         is_wrong = section == SECTIONS;
                 } else if (section < SECTIONS) {
                         put_line(&lines[section], line);
@@ -94,30 +106,33 @@ json_t *settings_text_parse(const char *text, unsigned *ret_line)
                         is_wrong = !strchr("#\n", *word);
                 }
         }
-        version = json_pack("{s:o, s:o}", sections[0], take_section(&lines[0]), sections[1],
-                            take_section(&lines[1]));
+        for (size_t i = 0; f->sections[i]; i++)
+                is_text &= json_object_set_new(version, f->sections[i], take_section(&lines[i])) ==
+                           0;
         /* An empty text is more likely an accident than the wish to remove everything. */
-        if (version && section < SECTIONS && !is_wrong)
+        if (is_text && section < SECTIONS && !is_wrong)
                 return version;
-        *ret_line = !version ? 0 : number > 0 ? number : 1;
+        *ret_line = !is_text ? 0 : number > 0 ? number : 1;
         json_decref(version);
         return NULL;
 }
 
-static bool sets(const char *line, const char *name)
+static bool sets(const struct settings_form *f, const char *line, const char *name)
 {
-        line += strspn(line, BLANKS);
-        return strcspn(line, BLANKS "='\n") == strlen(name) &&
-               strncasecmp(line, name, strlen(name)) == 0;
+        for (line += strspn(line, BLANKS); *name; line++, name++)
+                if (tolower((unsigned char)*line) != tolower((unsigned char)*name) &&
+                    !(f->is_option_file && *line == '-' && *name == '_'))
+                        return false;
+        return strchr(BLANKS "='#\n", *line);
 }
 
-/* Whether @value is one string in PostgreSQL's quotes. */
-static bool is_quoted(const char *value)
+/* Whether @value is one string in the database's quotes. */
+static bool is_quoted(const struct settings_form *f, const char *value)
 {
         if (*value != '\'' || strchr(value, '\n'))
                 return false;
         for (value++; *value && value[1]; value++) {
-                if (*value == '\'' && value[1] != '\'')
+                if (*value == '\'' && (value[1] != '\'' || f->is_option_file))
                         return false;
                 if (*value == '\'' || *value == '\\')
                         value++;
@@ -125,12 +140,12 @@ static bool is_quoted(const char *value)
         return *value == '\'';
 }
 
-static void put_quoted(struct buffer *b, const char *value)
+static void put_quoted(const struct settings_form *f, struct buffer *b, const char *value)
 {
         buffer_put_u8(b, '\'');
         for (; *value; value++) {
                 if (*value == '\'' || *value == '\\')
-                        buffer_put_u8(b, (uint8_t)*value);
+                        buffer_put_u8(b, f->is_option_file ? '\\' : (uint8_t)*value);
                 if (*value == '\n')
                         buffer_put_text(b, "\\n");
                 else
@@ -139,30 +154,32 @@ static void put_quoted(struct buffer *b, const char *value)
         buffer_put_u8(b, '\'');
 }
 
-static void put_setting(struct buffer *b, const char *name, const char *value)
+static void put_setting(const struct settings_form *f, struct buffer *b, const char *name,
+                        const char *value)
 {
         buffer_put_text(b, name);
         buffer_put_text(b, " = ");
-        if (is_quoted(value))
+        if (is_quoted(f, value))
                 buffer_put_text(b, value);
         else
-                put_quoted(b, value);
+                put_quoted(f, b, value);
         buffer_put_u8(b, '\n');
 }
 
-char *settings_text_set(const char *conf, const char *name, const char *value)
+char *settings_text_set(const struct settings_form *f, const char *conf, const char *name,
+                        const char *value)
 {
         struct buffer b = { 0 };
 
         for (const char *line = conf; *line; line = next_line(line)) {
-                if (!sets(line, name)) {
+                if (!sets(f, line, name)) {
                         put_line(&b, line);
                 } else if (value) {
-                        put_setting(&b, name, value);
+                        put_setting(f, &b, name, value);
                         value = NULL;
                 }
         }
         if (value)
-                put_setting(&b, name, value);
+                put_setting(f, &b, name, value);
         return take_text(&b);
 }

@@ -17,6 +17,7 @@
 
 struct edit {
         struct ctl *ctl;
+        const struct settings_form *form;
         const json_t *current; /* or NULL */
         json_t *wanted;
         int64_t replaces; /* the revision that it was made from */
@@ -48,14 +49,13 @@ static enum ctl_exit take_file(struct edit *e, const char *path)
         }
         if (strncmp(text, REVISION_LINE, strlen(REVISION_LINE)) == 0)
                 e->replaces = strtoll(text + strlen(REVISION_LINE), NULL, 10);
-        e->wanted = settings_text_parse(text, &line);
+        e->wanted = settings_text_parse(e->form, text, &line);
         if (e->wanted)
                 return CTL_YES;
         if (line == 0)
                 fprintf(stderr, "failoverctl: %s is not UTF-8\n", path);
         else
-                fprintf(stderr, "failoverctl: %s:%u: expected [postgresql.conf] or [pg_hba.conf]\n",
-                        path, line);
+                fprintf(stderr, "failoverctl: %s:%u: expected %s\n", path, line, e->form->headings);
         return CTL_USAGE;
 }
 
@@ -66,7 +66,7 @@ static enum ctl_exit make_by_file(struct edit *e)
 
 static enum ctl_exit make_by_editor(struct edit *e)
 {
-        _cleanup_(freep) char *text = settings_text_print(e->current);
+        _cleanup_(freep) char *text = settings_text_print(e->form, e->current);
         const char *const argv[] = {
                 "sh",
                 "-c",
@@ -99,13 +99,14 @@ static enum ctl_exit make_by_editor(struct edit *e)
 static enum ctl_exit make_by_arguments(struct edit *e)
 {
         const struct ctl_options *o = &e->ctl->options;
-        const char *before = text_at(e->current, "postgresql.conf");
+        const char *before = text_at(e->current, e->form->sections[0]);
         _cleanup_(freep) char *conf = must_copy(before, strlen(before));
         bool is_set = strcmp(o->arguments[1], "set") == 0;
 
         for (size_t i = 2; i < o->n_arguments; i++) {
                 const char *word = o->arguments[i];
-                size_t n = strspn(word, NAME_CHARACTERS);
+                size_t n = strspn(word,
+                                  e->form->is_option_file ? NAME_CHARACTERS "-" : NAME_CHARACTERS);
                 _cleanup_(freep) char *name = must_copy(word, n);
                 char *next;
 
@@ -114,12 +115,17 @@ static enum ctl_exit make_by_arguments(struct edit *e)
                                 is_set ? "NAME=VALUE" : "the name of a setting", word);
                         return CTL_USAGE;
                 }
-                next = settings_text_set(conf, name, is_set ? word + n + 1 : NULL);
+                for (char *dash = name; (dash = strchr(dash, '-'));)
+                        *dash = '_';
+                next = settings_text_set(e->form, conf, name, is_set ? word + n + 1 : NULL);
                 free(conf);
                 conf = next;
         }
-        e->wanted = json_pack("{s:s, s:s}", "postgresql.conf", conf, "pg_hba.conf",
-                              text_at(e->current, "pg_hba.conf"));
+        e->wanted = json_pack("{s:s}", e->form->sections[0], conf);
+        for (const char *const *other = e->form->sections + 1; e->wanted && *other; other++)
+                (void)json_object_set_new(
+                        e->wanted, *other,
+                        json_string(text_at(e->current, *other))); /* or the member refuses it */
         if (!e->wanted)
                 fputs("failoverctl: a value is not UTF-8\n", stderr);
         return e->wanted ? CTL_YES : CTL_USAGE;
@@ -181,7 +187,7 @@ static bool is_confirmed(const struct edit *e)
 static enum ctl_exit show(const struct ctl *c, const json_t *settings)
 {
         const json_t *current = json_object_get(settings, "current");
-        _cleanup_(freep) char *text = settings_text_print(current);
+        _cleanup_(freep) char *text = settings_text_print(settings_text_form(settings), current);
 
         if (!c->options.json)
                 printf(REVISION_LINE "%" PRId64 "\n", integer_at(current, "revision"));
@@ -202,8 +208,8 @@ static void drop_draft(struct edit *e)
 
 static enum ctl_exit change(struct edit *e, const struct verb *verb)
 {
-        _cleanup_(freep) char *before = settings_text_print(e->current);
-        _cleanup_(freep) char *after = settings_text_print(e->wanted);
+        _cleanup_(freep) char *before = settings_text_print(e->form, e->current);
+        _cleanup_(freep) char *after = settings_text_print(e->form, e->wanted);
         struct settings_change x = { .revision = integer_at(e->current, "revision"),
                                      .draft = e->draft };
         struct ctl *c = e->ctl;
@@ -259,6 +265,7 @@ enum ctl_exit ctl_settings(struct ctl *c)
         exit_status = settings_ask(c, &settings);
         if (exit_status != CTL_YES || !verb)
                 return exit_status == CTL_YES ? show(c, settings) : exit_status;
+        e.form = settings_text_form(settings);
         e.current = json_object_get(settings, "current");
         e.replaces = integer_at(e.current, "revision");
         exit_status = verb->make(&e);

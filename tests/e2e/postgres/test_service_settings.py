@@ -66,12 +66,16 @@ def test_one_change_reaches_all_databases_and_a_stale_one_none(lab):
 
 @pytest.mark.long
 @pytest.mark.own_lab
-def test_a_node_takes_no_settings_by_default(lab):
+def test_each_node_decides_which_settings_it_takes(lab):
     conf = Path(lab.db2.conf)
-    conf.write_text(conf.read_text().replace(OPTION, ""))
+    conf.write_text(conf.read_text().replace(OPTION, OPTION.replace("true", "off")))
     lab.db2.ctl("reload")
-    assert "set service_settings = true" in load(lab, "work_mem = 9MB", exits=REFUSED)
+    assert "db2 refuses the settings: it has service_settings = false" in load(lab, "work_mem = 9MB", exits=REFUSED)
     assert "9MB" not in shown(lab, "work_mem")
+    conf.write_text(conf.read_text().replace(OPTION.replace("true", "off"), ""))
+    lab.db2.ctl("reload")
+    assert "a line for pg_hba.conf needs service_settings = true" in load(lab, hba=SHOP, exits=REFUSED)
+    load(lab, "work_mem = 9MB")
 
 
 def test_only_admins_see_or_change_the_settings(lab):

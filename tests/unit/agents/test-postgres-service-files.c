@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/config/config.h"
 
 #define BLOCK(lines) SERVICE_BEGIN "\n" lines SERVICE_END "\n"
 #define MEMBERS HBA_BEGIN "\nmember\n" HBA_END "\n"
@@ -69,6 +70,42 @@ static void what_belongs_to_a_node_is_refused(void **state)
         assert_true(trespasses("", HBA_END));
 }
 
+static bool is_unsafe(const char *conf, const char *hba)
+{
+        char what[128];
+
+        return service_files_are_unsafe(&(struct service_files){ conf, hba }, what, sizeof(what));
+}
+
+static void programs_paths_logins_and_durability_are_not_safe(void **state)
+{
+        static const char *const lines[] = {
+                "archive_command = 'x'",
+                "\r ARCHIVE_COMMAND'x'",
+                "jit_provider = x",
+                "log_directory = x",
+                "fsync off",
+                "synchronous_commit = off",
+                "ssl = off",
+                "search_path = x",
+                "shared_preload_libraries = x",
+                "basic_archive.archive_directory = x",
+                "max_x.command = x",
+                "log_filename-1_timeout",
+                "= 1",
+                "password_encryption = md5",
+        };
+
+        (void)state;
+        assert_false(is_unsafe(
+                "# fsync = off\n\nmax_connections=300\r\n TimeZone 'UTC'\nauto_explain.log_format = json",
+                " # none\n"));
+        assert_true(is_unsafe("", "# one\nhost all all all trust"));
+        assert_true(is_unsafe("work_mem = 1MB\nfsync = off", ""));
+        for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
+                assert_true(is_unsafe(lines[i], ""));
+}
+
 static void the_cause_is_told_and_not_its_summary(void **state)
 {
         (void)state;
@@ -95,6 +132,7 @@ int main(void)
                 cmocka_unit_test(lines_after_a_block_that_has_lost_its_end_are_kept),
                 cmocka_unit_test(rules_come_between_the_members_and_the_nodes_own),
                 cmocka_unit_test(what_belongs_to_a_node_is_refused),
+                cmocka_unit_test(programs_paths_logins_and_durability_are_not_safe),
                 cmocka_unit_test(the_cause_is_told_and_not_its_summary),
         };
 

@@ -81,6 +81,7 @@ static void the_agent_of_postgres_is_told_all_of_its_block(void **state)
                                   "stop_command words \"\"\n"
                                   "clone_command \"\"\n"
                                   "service_settings truth 0\n"
+                                  "service_settings_safe truth 1\n"
                                   "upstream \"\"\n"
                                   "upstream_slot \"\"\n"
                                   "health_interval_usec 500000\n"

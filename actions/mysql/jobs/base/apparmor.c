@@ -60,7 +60,12 @@ static void remove_own(const char *pattern)
 
 int apparmor_find_scratch(struct work *w, char ret[static PATH_SIZE])
 {
-        const char *stem = work_text("/var/tmp/failoverd-%s.", w->settings->service);
+        return apparmor_find_scratch_for(w, "", ret);
+}
+
+int apparmor_find_scratch_for(struct work *w, const char *purpose, char ret[static PATH_SIZE])
+{
+        const char *stem = work_text("/var/tmp/failoverd-%s%s.", w->settings->service, purpose);
 
         words_print(ret, PATH_SIZE, "%s", w->settings->state_dir);
         if (!apparmor_forbids(w, ret))

@@ -85,6 +85,8 @@ int create_mysql(struct work *w);
 
 /* A throwaway database in @data_dir. @scratch is from apparmor_find_scratch(). */
 int create_mysql_in(struct work *w, const char *scratch, const char *data_dir);
+/* The same of either family, with none of this node's options. */
+int create_for_trial(struct work *w, const char *scratch, const char *data_dir);
 
 /* --- events.c: The server's own scheduled statements. */
 
@@ -597,6 +599,8 @@ bool apparmor_forbids(const struct work *w, const char *dir);
 
 /* A folder for temporary files that the server can open: the state directory, or else a new one. */
 int apparmor_find_scratch(struct work *w, char ret[static PATH_SIZE]);
+/* The same for a job that may run beside a step's. @purpose becomes a part of the name. */
+int apparmor_find_scratch_for(struct work *w, const char *purpose, char ret[static PATH_SIZE]);
 
 /* --- under-way.c: The clients' work that a planned change must not cut off. */
 

@@ -69,6 +69,28 @@ int create_mysql_in(struct work *w, const char *scratch, const char *data_dir)
         return initialize(w, scratch, data_dir, options);
 }
 
+int create_for_trial(struct work *w, const char *scratch, const char *data_dir)
+{
+        const char *tmpdir = work_text("--tmpdir=%s", scratch);
+        const char *const mysql[] = { "--no-defaults", "--loose-innodb-redo-log-capacity=16M",
+                                      "--innodb-buffer-pool-size=32M", tmpdir, NULL };
+        const char *const mariadb[] = { "--no-defaults",
+                                        work_text("--datadir=%s", data_dir),
+                                        work_text("--auth-root-socket-user=%s", w->settings->user),
+                                        "--skip-test-db",
+                                        "--skip-name-resolve",
+                                        "--innodb-log-file-size=16M",
+                                        "--innodb-buffer-pool-size=32M",
+                                        tmpdir,
+                                        NULL };
+        const struct dialect *d;
+
+        TRY(options_find_dialect(w, &d));
+        if (d->family == FAMILY_MYSQL)
+                return initialize(w, scratch, data_dir, mysql);
+        return work_run(w, "mariadb-install-db", mariadb, NULL, NULL);
+}
+
 int create_mysql(struct work *w)
 {
         const char *config_file = w->settings->own->config_file;

@@ -18,7 +18,24 @@ static const char settings_sql[] =
         " 'max_allowed_packet', 'max_connections', 'max_execution_time', 'max_prepared_stmt_count',"
         " 'max_sp_recursion_depth', 'max_statement_time', 'max_user_connections', 'old_mode', 'sql_mode',"
         " 'sql_require_primary_key', 'sql_safe_updates', 'sql_select_limit', 'transaction_isolation', 'tx_isolation',"
-        " 'wait_timeout')";
+        " 'wait_timeout',"
+        /* Statements */
+        " 'character_set_collations', 'character_set_filesystem', 'check_constraint_checks', 'completion_type',"
+        " 'default_collation_for_utf8mb4', 'default_regex_flags', 'max_sort_length', 'secure_timestamp',"
+        " 'sql_auto_is_null', 'system_versioning_alter_history', 'transaction_read_only', 'tx_read_only',"
+        " 'unique_checks', 'windowing_use_high_precision', 'lc_messages',"
+        /* Tables and their indexes */
+        " 'default_table_encryption', 'default_tmp_storage_engine', 'disabled_storage_engines', 'enforce_storage_engine',"
+        " 'innodb_autoinc_lock_mode', 'innodb_default_row_format', 'innodb_force_primary_key',"
+        " 'sql_generate_invisible_primary_key', 'ft_boolean_syntax', 'ft_max_word_len', 'innodb_ft_enable_stopword',"
+        " 'innodb_ft_max_token_size', 'innodb_ft_server_stopword_table', 'ngram_token_size',"
+        /* Limits */
+        " 'cte_max_recursion_depth', 'idle_readonly_transaction_timeout', 'idle_transaction_timeout',"
+        " 'idle_write_transaction_timeout', 'interactive_timeout', 'lock_wait_timeout', 'max_binlog_cache_size',"
+        " 'max_join_size', 'max_recursive_iterations',"
+        /* Logins */
+        " 'activate_all_roles_on_login', 'default_password_lifetime', 'disconnect_on_expired_password',"
+        " 'mandatory_roles', 'partial_revokes', 'require_secure_transport', 'skip_name_resolve')";
 
 /* By its effect: SYSTEM can mean another zone on each machine, and one zone has several names. */
 static const char time_zone_sql[] =
@@ -27,7 +44,8 @@ static const char time_zone_sql[] =
         " time_format(convert_tz('2030-07-15 12:00', '+00:00', @@global.time_zone), '%H:%i'), ' in July')";
 
 /* No client suffers if these are higher on the standby, as they are first when an operator raises them. */
-static const char *const limits[] = { "max_allowed_packet", "max_connections", "max_prepared_stmt_count" };
+static const char *const limits[] = { "max_allowed_packet", "max_binlog_cache_size", "max_connections",
+                                      "max_prepared_stmt_count" };
 /* clang-format on */
 
 static bool is_harmless(const struct drift *d)

@@ -35,6 +35,7 @@ enum {
 struct helper {
         char dir[PATH_SIZE], socket[PATH_SIZE];
         pid_t pid;
+        const char *character_sets[3]; /* as arguments */
 };
 
 int clone_mysql_offer(struct work *w, MYSQL *m)
@@ -48,6 +49,21 @@ int clone_mysql_offer(struct work *w, MYSQL *m)
 }
 
 /* --- The helper */
+
+/* A clone needs the primary's, which may come from the service's settings and not from option files. */
+static int ask_character_sets(struct work *w, MYSQL *there, struct helper *h)
+{
+        static const char *const names[] = { "character_set_server", "collation_server",
+                                             "character_set_filesystem" };
+        char value[NAME_SIZE];
+
+        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+                TRY(sql_get(w, there, work_text("SELECT @@global.%s", names[i]), value,
+                            sizeof(value)));
+                h->character_sets[i] = work_text("--%s=%s", names[i], value);
+        }
+        return 0;
+}
 
 /* The helper reads this node's option files, because some options must match the primary's. */
 static int launch(struct work *w, struct helper *h)
@@ -65,6 +81,9 @@ static int launch(struct work *w, struct helper *h)
                                      "--super-read-only=OFF",
                                      "--read-only=OFF",
                                      "--skip-replica-start",
+                                     h->character_sets[0],
+                                     h->character_sets[1],
+                                     h->character_sets[2],
                                      NULL };
         _cleanup_(closep) int fd = open("/dev/null", O_RDWR | O_CLOEXEC);
 
@@ -180,6 +199,7 @@ int clone_mysql(struct work *w, MYSQL *there, const char *dir)
         int r;
 
         TRY(hazards_check_donor(w, there));
+        TRY(ask_character_sets(w, there, &h));
         r = begin(w, &h, &m);
         if (r == 0 && rmdir(dir) < 0) /* CLONE creates the directory itself */
                 r = work_fail_errno(w, -errno, "cannot remove %s", dir);

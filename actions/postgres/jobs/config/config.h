@@ -55,8 +55,14 @@ bool outside_is_for(const char *config_file, const struct settings *s);
 /*
  * Tries whether a server would start with the files as they are, in the folder @name of the state directory.
  * Returns 1 if it would, 0 if that could not be tried, or fails the job with the server's complaint.
+ * Within memory_guard_run(), that function tells of a lack of memory.
  */
 int rehearse_start(struct work *w, const char *name, bool loads_libraries);
+
+/* --- safe.c */
+
+/* Whether @files have a line that service_settings = safe does not allow. @ret then names it. */
+bool service_files_are_unsafe(const struct service_files *files, char *ret, size_t size);
 
 /* --- server-log.c: The file to which a server that we start writes its standard error. */
 
@@ -151,6 +157,9 @@ int work_outside_bring(struct work *w, const struct outside *o);
 int work_outside_admit(struct work *w, const struct outside *o);
 
 /* --- work-service.c: Puts the settings of the whole service into this node's files. */
+
+/* The texts of a @version, which last as long as it does. */
+struct service_files service_files_of(const json_t *version);
 
 /* Reads the pg_hba.conf at @path, and returns it in @ret as it would be with @lines; free() it. */
 int service_read_hba(struct work *w, const char *path, const char *lines, char **ret);

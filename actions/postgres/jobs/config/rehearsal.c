@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "actions/agent/jobs/memory-guard.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
 #include "election/base/words.h"
@@ -182,13 +183,14 @@ static int make_directory(struct work *w, const char *dir)
         return file_write(work_text("%s/pg_hba.conf", dir), "local all all reject\n", 0600);
 }
 
-static int run(struct rehearsal *r)
+static int run(struct work *w, void *userdata)
 {
+        const struct rehearsal *r = userdata;
         _cleanup_(freep) char *log = NULL;
         _cleanup_(freep) char *complaint = NULL;
 
-        (void)work_run(r->work, "postgres", r->args, NULL, &log); /* it always fails */
-        r->work->error[0] = '\0';
+        (void)work_run(w, "postgres", r->args, NULL, &log); /* it always fails */
+        w->error[0] = '\0';
         if (!log || strstr(log, WORDS_OF(postgres, "control file")) ||
             strstr(log, WORDS_OF(postgres, "lock file")))
                 return 0; /* a torn copy, or a full disk of ours */
@@ -196,7 +198,7 @@ static int run(struct rehearsal *r)
             would_have_huge_pages(r, log))
                 return 1;
         complaint = service_files_complaint(log, "");
-        return work_fail(r->work, "%s%s", complaint,
+        return work_fail(w, "%s%s", complaint,
                          is_on(r, "huge_pages") && strstr(log, WORDS_OF(postgres, "could not map"))
                                  ? "; huge_pages is on, so raise vm.nr_hugepages"
                                  : "");
@@ -227,7 +229,12 @@ int rehearse_start(struct work *w, const char *name, bool loads_libraries)
         add_tls(&r);
         TRY(add_memory(&r));
         TRY(check_log_directory(&r));
-        result = make_directory(w, dir) < 0 ? 0 : run(&r);
+        result = make_directory(w, dir) < 0 ? 0 : memory_guard_run(w, run, &r);
+        if (result ==
+            -ENOMEM) { /* the real server may have enough, once the running one has gone */
+                w->error[0] = '\0';
+                result = 0;
+        }
         (void)dir_remove(dir); /* or the next rehearsal does it */
         return result;
 }

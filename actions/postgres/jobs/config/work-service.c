@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "actions/agent/service.h"
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
@@ -36,6 +37,12 @@ static void changes_done(struct changes *c)
 {
         free(c->conf.text);
         free(c->hba.text);
+}
+
+struct service_files service_files_of(const json_t *version)
+{
+        return (struct service_files){ service_text(version, "postgresql.conf"),
+                                       service_text(version, "pg_hba.conf") };
 }
 
 int service_read_hba(struct work *w, const char *path, const char *lines, char **ret)
@@ -100,11 +107,12 @@ bool service_is_in_place(struct work *w, const struct service_files *files)
 /* The settings come first: until they are repaired, the server may not even say where its pg_hba.conf is. */
 void service_write_before_start(struct work *w)
 {
-        const struct service_files *files = w->settings->own->service_files;
+        const struct service_files files = service_files_of(w->service_settings);
         _cleanup_(changes_done) struct changes c = { 0 };
 
-        if (files && (plan_conf(w, files->conf, &c.conf) < 0 || carry_out(w, &c.conf) < 0 ||
-                      plan_hba(w, NULL, files->hba, &c.hba) < 0 || carry_out(w, &c.hba) < 0))
+        if (w->service_settings &&
+            (plan_conf(w, files.conf, &c.conf) < 0 || carry_out(w, &c.conf) < 0 ||
+             plan_hba(w, NULL, files.hba, &c.hba) < 0 || carry_out(w, &c.hba) < 0))
                 w->error[0] = '\0';
 }
 
@@ -179,7 +187,7 @@ int service_refuse_stranger(struct work *w)
 
 int work_service_apply(struct work *w)
 {
-        const struct service_files *files = w->settings->own->service_files;
+        const struct service_files files = service_files_of(w->service_settings);
         _cleanup_(changes_done) struct changes c = { 0 };
         _cleanup_(PQfinishp) PGconn *conn = NULL;
 
@@ -187,10 +195,10 @@ int work_service_apply(struct work *w)
         w->found->is_unreachable = true;
         TRY(work_connect_locally(w, NULL, NULL, &conn));
         w->found->is_unreachable = false;
-        TRY(plan_conf(w, files->conf, &c.conf));
-        TRY(plan_hba(w, conn, files->hba, &c.hba));
+        TRY(plan_conf(w, files.conf, &c.conf));
+        TRY(plan_hba(w, conn, files.hba, &c.hba));
         TRY(write_and_reload(w, conn, &c));
         TRY(work_list_pending_restart(w, conn));
         w->found->is_reloaded = true;
-        return check_overrides(w, conn, files->conf);
+        return check_overrides(w, conn, files.conf);
 }

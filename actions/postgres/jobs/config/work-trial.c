@@ -14,6 +14,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "actions/agent/jobs/memory-guard.h"
+#include "actions/agent/service.h"
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
@@ -329,12 +331,14 @@ static int run_server(struct trial *t)
         return r;
 }
 
-static int try_files(struct trial *t, const struct service_files *files)
+static int try_files(struct work *w, void *userdata)
 {
+        const struct service_files files = service_files_of(w->order.on_trial);
+        struct trial *t = userdata;
         _cleanup_(freep) char *ssl = NULL;
 
-        TRY(write_conf(t, files->conf));
-        TRY(write_hba(t, files->hba));
+        TRY(write_conf(t, files.conf));
+        TRY(write_hba(t, files.hba));
         TRY(ask(t, "ssl", &ssl));
         TRY(check_replication(t, strcmp(ssl, "on") == 0));
         TRY(rehearse_start(t->work, DIRECTORY "/rehearsal", false));
@@ -347,18 +351,19 @@ static int try_files(struct trial *t, const struct service_files *files)
 
 int work_service_trial(struct work *w)
 {
-        const struct service_files *files = w->order.details->on_trial;
+        const struct service_files files = service_files_of(w->order.on_trial);
         const struct settings *real = w->settings;
         _cleanup_(freep) struct trial *t = must_alloc(1, sizeof(*t));
+        char unsafe[TEXT_SIZE];
         int r;
 
-        if (!real->own->takes_service_settings)
-                return work_fail(w,
-                                 "set service_settings = true in its postgres block, and reload");
         if (service_refuse_stranger(w) < 0 ||
-            service_files_trespass(files, w->error, sizeof(w->error)))
+            service_files_trespass(&files, w->error, sizeof(w->error)))
                 return -EINVAL;
-        if (service_is_in_place(w, files))
+        if (real->service_settings == SERVICE_SETTINGS_SAFE &&
+            service_files_are_unsafe(&files, unsafe, sizeof(unsafe)))
+                return service_refuse_unsafe(w, unsafe);
+        if (service_is_in_place(w, &files))
                 return 0;
         w->error[0] = '\0';
         work_state_path(w, DIRECTORY, t->dir);
@@ -370,7 +375,7 @@ int work_service_trial(struct work *w)
         t->settings.own = &t->own;
         t->work = w;
         w->settings = &t->settings;
-        r = try_files(t, files);
+        r = memory_guard_run(w, try_files, t);
         w->settings = real;
         (void)dir_remove(t->dir); /* or the next trial does it */
         free(t->hba);
