@@ -129,6 +129,34 @@ static char *service_value(const struct work *w, const char *name)
         return text_setting_value(block, name);
 }
 
+/* In the state directory: the server's value while the service had set this limit. It outlasts an "unset". */
+static const char *service_note(const struct work *w, const char *name)
+{
+        return work_state_file(w, work_text("service-%s", name));
+}
+
+static bool is_left_by_service(const struct work *w, const char *name, unsigned value)
+{
+        _cleanup_(freep) char *noted = NULL;
+
+        return file_read(service_note(w, name), &noted) == 0 && strtoul(noted, NULL, 10) == value;
+}
+
+static int note_service_limit(struct work *w, PGconn *conn, const char *name)
+{
+        _cleanup_(freep) char *wanted = service_value(w, name);
+        _cleanup_(freep) char *now = NULL;
+        const char *path = service_note(w, name);
+
+        if (!wanted && !file_exists(path))
+                return 0;
+        TRY(work_get_setting(w, conn, name, &now));
+        if (!is_left_by_service(w, name, (unsigned)strtoul(now, NULL, 10)))
+                (void)(wanted ? file_write(path, now, 0600)
+                              : file_remove(path)); /* or the next run does it */
+        return 0;
+}
+
 static bool keep_for_primary(struct work *w, size_t limit, const struct raised *before,
                              unsigned own, struct buffer *b)
 {
@@ -137,7 +165,8 @@ static bool keep_for_primary(struct work *w, size_t limit, const struct raised *
 
         if (before->value == 0)
                 return false;
-        if (!for_service && !is_overruled(before, own)) {
+        if (!for_service && !is_overruled(before, own) &&
+            !is_left_by_service(w, name, before->value)) {
                 put_limit(b, name, before->value, own);
                 return true;
         }
@@ -232,13 +261,14 @@ int work_compare_limits(struct work *w, PGconn *conn, char ret[static TEXT_SIZE]
         return 0;
 }
 
-/* The server does not know that our file hides another value of the service. */
+/* The server does not know that our file hides another value of the service, or that the service has none any more. */
 static bool hides_service_value(const struct work *w, const char *conf, const char *name)
 {
         _cleanup_(freep) char *wanted = service_value(w, name);
         unsigned raised = find_raised(conf, name).value;
 
-        return wanted && raised != 0 && strtoul(wanted, NULL, 0) != raised;
+        return raised != 0 &&
+               (wanted ? strtoul(wanted, NULL, 0) != raised : is_left_by_service(w, name, raised));
 }
 
 int work_list_pending_restart(struct work *w, PGconn *conn)
@@ -251,6 +281,7 @@ int work_list_pending_restart(struct work *w, PGconn *conn)
                               " WHERE pending_restart AND name !~ '^recovery_target'");
         (void)file_read(path, &conf); /* without the file, nothing is raised */
         for (size_t i = 0; conf && i < CONTROL_LIMITS; i++) {
+                TRY(note_service_limit(w, conn, controldata_limits[i].setting));
                 if (!hides_service_value(w, conf, controldata_limits[i].setting))
                         continue;
                 buffer_put_text(&sql, " OR name = '");
