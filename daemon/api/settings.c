@@ -1,4 +1,5 @@
 /* /v1/services/X/settings: a change is proposed, tried by the members, and then swapped in. */
+#include <assert.h>
 #include <string.h>
 
 #include "daemon/api/handlers.h"
@@ -196,6 +197,7 @@ void api_settings_propose(struct api *a, struct http_request *r, const struct ap
 
         if (!has_settings(r, t))
                 return;
+        assert(sections);
         if (!texts && sections[1])
                 api_reply_error(r, HTTP_BADREQUEST,
                                 "send application/json with the strings \"%s\" and \"%s\"",
