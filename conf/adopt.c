@@ -5,6 +5,7 @@
 #include "conf/internal.h"
 #include "conf/options.h"
 #include "election/base/memory.h"
+#include "election/base/words.h"
 
 static struct conf_member *copy_member(const struct conf_member *m)
 {
@@ -14,7 +15,22 @@ static struct conf_member *copy_member(const struct conf_member *m)
         return copy;
 }
 
-/* The holders of @s by their new ids; those who are gone are left out. */
+static void note_absent(struct conf_service *s, const char *name)
+{
+        size_t i = 0;
+
+        while (i < MEMBERS_MAX && s->absent[i][0])
+                i++;
+        if (i < MEMBERS_MAX) /* no more were named */
+                words_print(s->absent[i], NAME_SIZE, "%s", name);
+}
+
+static int compare_holders(const void *a, const void *b)
+{
+        return *(const node_id *)a - *(const node_id *)b;
+}
+
+/* The holders of @s by their new ids; those who are gone are left out until they are back. */
 static void renumber_holders(struct conf_service *s, const struct conf_cluster *old,
                              const struct conf *conf)
 {
@@ -27,7 +43,18 @@ static void renumber_holders(struct conf_service *s, const struct conf_cluster *
 
                 if (conf_service_has_member(s, m->id) && now && now->role == CONF_MEMBER)
                         holders[n++] = now->id;
+                else if (conf_service_has_member(s, m->id))
+                        note_absent(s, m->name);
         }
+        for (size_t i = 0; i < MEMBERS_MAX; i++) {
+                const struct conf_member *now = conf_member_by_name(conf, s->absent[i]);
+
+                if (now && now->role == CONF_MEMBER) {
+                        holders[n++] = now->id;
+                        s->absent[i][0] = '\0';
+                }
+        }
+        qsort(holders, n, sizeof(holders[0]), compare_holders);
         memcpy(s->members, holders, n * sizeof(holders[0]));
         s->n_members = n;
 }

@@ -351,6 +351,15 @@ static void take_list(const struct conf_section *section, void *now, void *next)
         memory_swap(a + section->n_at, b + section->n_at, sizeof(size_t));
 }
 
+/* A member that has left the files too gets no service back if its name is used again. */
+static void forget_absent(struct conf *now, const struct conf *next)
+{
+        for (size_t i = 0; i < now->n_services; i++)
+                for (size_t k = 0; k < MEMBERS_MAX; k++)
+                        if (!conf_member_by_name(next, now->services[i]->absent[k]))
+                                now->services[i]->absent[k][0] = '\0';
+}
+
 /* Our own sockets stay where they are. */
 static void take_members(struct conf *now, const struct conf *next)
 {
@@ -363,6 +372,7 @@ static void take_members(struct conf *now, const struct conf *next)
                         members[i].gossip_port = conf_member_by_id(now, now->self)->gossip_port;
         }
         conf_adopt(now, members, n);
+        forget_absent(now, next);
 }
 
 /* --- The two walks */

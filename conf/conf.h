@@ -358,6 +358,8 @@ struct conf_service {
         node_id members[MEMBERS_MAX]; /* ascending; who may hold the service */
         size_t n_members;
         bool has_member_list; /* they were named; otherwise all that may hold a service */
+        /* Those of them that the cluster's list lacks for now, as during a replacement; or "". */
+        char absent[MEMBERS_MAX][NAME_SIZE];
         /* instead of the next, of one that elects for itself; or NULL */
         struct conf_database *observer;
         struct conf_database *database; /* NULL if the service has none */
@@ -592,7 +594,7 @@ int conf_save(const struct conf *conf, FILE *file);
 /*
  * Puts the member list that the cluster itself has agreed on, @n of @members, in place of the one
  * that was read; their strings are copied. A gossip_port of 0 stands for the one that was known, or the
- * default. Services follow: those that named members keep the ones that are still there. A node that is no member any more keeps its own entry, as an observer, and its id
+ * default. Services follow: those that named members keep the ones that are there, or there again. A node that is no member any more keeps its own entry, as an observer, and its id
  * unless another one has it now.
  */
 void conf_adopt(struct conf *conf, const struct conf_member *members, size_t n);

@@ -266,6 +266,9 @@ static void the_list_of_the_cluster_replaces_that_of_the_files(void **state)
         assert_int_equal(conf_member_by_id(conf, 5)->role, CONF_OBSERVER);
         assert_int_equal(conf->services[0]->n_members, 1); /* for no service */
         assert_int_equal(conf->services[1]->n_members, 0);
+        conf_adopt(conf, members, 3); /* b was replaced */
+        assert_int_equal(conf->services[1]->n_members, 1);
+        assert_int_equal(conf->services[1]->members[0], 5);
         conf_free(conf);
 }
 
