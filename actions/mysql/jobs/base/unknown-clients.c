@@ -5,18 +5,24 @@
  */
 #include "actions/mysql/jobs/base/base.h"
 
+#include <inttypes.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
 
 #include "election/base/cleanup.h"
+#include "election/base/crc32c.h"
 #include "election/base/words.h"
 #include "system/clock.h"
+#include "system/files.h"
+#include "system/lookup.h"
 
 /* for a connection that its member has abandoned to disappear, which takes a heartbeat or two */
 #define TIMEOUT (3 * USEC_PER_SEC)
 #define PAUSE_USEC 100000
+#define LOOKUP_MAX (200 * USEC_PER_MSEC) /* the server has just looked the same name up */
 
 enum verdict { ACCOUNTED_FOR, UNCLEAR, UNKNOWN_CLIENT };
 
@@ -37,6 +43,43 @@ static bool is_address_of_member(const struct settings *s, const char *host)
                 if (strcmp(s->members[i].address, host) == 0)
                         return true;
         return false;
+}
+
+/* The account of a former member stays, and then a host name in the process list must be looked up. */
+static bool is_host_of_member(const struct settings *s, const char *host)
+{
+        _cleanup_(lookup_freep) struct lookup *l = NULL;
+        struct lookup_answer answer;
+        struct address address;
+
+        if (address_parse(host, &address) == 0 || !host[0])
+                return is_address_of_member(s, host);
+        l = lookup_new(host);
+        if (!lookup_wait(l, LOOKUP_MAX, &answer))
+                return false;
+        for (size_t i = 0; i < s->n_members; i++)
+                if (address_parse(s->members[i].address, &address) == 0 &&
+                    lookup_has(&answer, &address))
+                        return true;
+        return false;
+}
+
+/*
+ * The connection of a member that has died and was removed lingers for many minutes, and no standby could take over
+ * meanwhile. It is ended only once: a replica that lives comes back, and must then be reported all the time.
+ */
+static int end_if_former(struct work *w, MYSQL *m, uint64_t id, const char *host, bool is_member)
+{
+        char note[PATH_MAX], sql[64];
+
+        words_print(note, sizeof(note), "%s/ended-%08x", w->settings->state_dir,
+                    crc32c(0, host, strlen(host)));
+        if (is_member || file_exists(note))
+                return is_member && file_exists(note) ? work_remove(w, note) : 0;
+        TRY(work_touch(w, note));
+        words_print(sql, sizeof(sql), "KILL CONNECTION %" PRIu64, id);
+        (void)mysql_query(m, sql); /* it may have ended by itself */
+        return 0;
 }
 
 /* Whether only members can log in as the replication user. The process list may show host names. */
@@ -77,12 +120,15 @@ static int list_readers(struct work *w, MYSQL *m, bool is_closed, struct readers
                       " FROM information_schema.processlist"
                       " WHERE command LIKE 'Binlog Dump%' OR command = 'Killed'",
                       &result);
-        while (result && (row = mysql_fetch_row(result))) {
+        while (r >= 0 && result && (row = mysql_fetch_row(result))) {
                 const char *user = row[1] ? row[1] : "", *host = row[2] ? row[2] : "";
-                bool is_member = strcmp(user, w->settings->replication_user) == 0 &&
-                                 (is_closed || is_address_of_member(w->settings, host));
+                bool has_our_user = strcmp(user, w->settings->replication_user) == 0;
+                bool is_member = has_our_user &&
+                                 (is_closed || is_host_of_member(w->settings, host));
                 uint64_t id = strtoull(row[0], NULL, 10);
 
+                if (has_our_user)
+                        r = end_if_former(w, m, id, host, is_member);
                 ret->all_ids += id;
                 if (strcmp(row[3], "Killed") == 0) {
                         ret->n_killed += is_member;
