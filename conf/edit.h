@@ -55,3 +55,9 @@ int conf_version_write(const char *path, int64_t version);
 
 /* The key of shared option number @i of the blocks of @kind that an operator may set, or NULL behind the last. */
 const char *conf_shared_key(const char *kind, size_t i);
+
+/*
+ * copy.c: the @text of a valid file for the node called @node, without the options that describe one machine.
+ * free() it.
+ */
+char *conf_copy_for(const char *text, const char *node);

@@ -12,6 +12,7 @@
 #include "election/base/memory.h"
 #include "election/base/words.h"
 #include "system/clock.h"
+#include "system/files.h"
 #include "system/json.h"
 
 #define NEEDS_TLS "this member requires TLS; use https"
@@ -106,13 +107,15 @@ static void certify(struct api *a, struct http_request *r, const struct member *
 }
 
 /* The machine tests itself against this before it uses its token up. */
-static void preview(struct api *a, struct http_request *r)
+static void preview(struct api *a, struct http_request *r, const char *name)
 {
+        const struct conf_path dir = conf_tls_path(a->conf, CONF_TLS_DIR);
         char path[PATH_MAX];
         json_t *plan;
 
-        words_print(path, sizeof(path), "%s/" TLS_PLAN_FILE,
-                    conf_tls_path(a->conf, CONF_TLS_DIR).s);
+        words_print(path, sizeof(path), "%s/" TLS_PLAN_FILE "-%s", dir.s, name);
+        if (!file_exists(path))
+                words_print(path, sizeof(path), "%s/" TLS_PLAN_FILE, dir.s);
         plan = json_load_file(path, 0, NULL);
         if (plan)
                 api_reply_json(r, HTTP_OK,
@@ -150,7 +153,7 @@ void api_tls_certificate(struct api *a, struct http_request *r, const struct for
         }
         m = find_applicant(a, r, i.name);
         if (m && is_preview)
-                preview(a, r);
+                preview(a, r, m->name);
         else if (m)
                 certify(a, r, m, body);
 }

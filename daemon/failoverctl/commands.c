@@ -137,7 +137,7 @@ static const struct ctl_command checking[] = {
 
 static const struct ctl_command setup[] = {
         { "setup", "[--join TOKEN]", "set up a new cluster, with a database or an address",
-          0, 0, CTL_OPTION_SETUP | CTL_OPTION_JOIN | CTL_OPTION_RESTART | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, false, ctl_setup,
+          0, 0, CTL_OPTION_SETUP | CTL_OPTION_NEW_CLUSTER | CTL_OPTION_JOIN | CTL_OPTION_WITNESS | CTL_OPTION_RESTART | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, false, ctl_setup,
           "setup --member db2=10.0.0.2 --witness w=10.0.0.3 --vip 10.0.0.9",
           "Run it as root on the machine that has the database. It asks what no option answers, tests the machines, "
           "shows its plan, and prints a line to run on each other machine. The cluster gets synchronous replication, "
@@ -179,7 +179,7 @@ static const struct ctl_command setup[] = {
           "service returns on its last master, or with --master-is-off on another node. A standby cluster begins "
           "with a clone of its upstream or, with --adopt, with the database that is here." },
         { "from-patroni", "[FILE...]", "take a running cluster over from Patroni",
-          0, CTL_STRINGS_MAX, CTL_OPTION_JOIN | CTL_OPTION_KEEP_ETCD | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, false, ctl_from_patroni,
+          0, CTL_STRINGS_MAX, CTL_OPTION_JOIN | CTL_OPTION_WITNESS | CTL_OPTION_KEEP_ETCD | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, false, ctl_from_patroni,
           "from-patroni --witness witness=10.0.0.3 --dry-run",
           "Run it as root on Patroni's leader. It prints the line to run on each other machine, and waits for them. No "
           "database restarts, and commits stay synchronous. If a node fails, or the final test, it goes on or back by itself. --dry-run prints the "
@@ -216,20 +216,29 @@ static const struct ctl_command setup[] = {
           "upgrade ends by itself, forward or back, even if the command dies. --force gives up logical slots that "
           "cannot be carried over or, with --remove-old, what exists only in the old files. On a terminal, it asks for confirmation.\n"
           "Exit status: 0 the service runs that version, 1 failed and undone, 4 refused, nothing has changed, 5 timed out." },
+        { "add", "SERVICE [--join TOKEN]", "guard a further database or address in this cluster",
+          1, 1, CTL_OPTION_SETUP | CTL_OPTION_JOIN | CTL_OPTION_RESTART | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, false, ctl_add_service,
+          "add billing --vip 10.0.0.101",
+          "Run it as root on the node that has the database. It asks and tests as the guided set-up does, and prints a "
+          "line to run on each other node. Each node restarts failoverd once, which the running services do not "
+          "notice. Repeat it after an interruption, or to see the lines again.\n"
+          "Exit status: 0 this node's part is done, 1 a step has failed, 4 refused, nothing has changed, 5 timed out." },
         { "remove", "[SERVICE]", "remove a service, and leave its database running by itself",
           1, 1, CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_remove_service,
           "remove orders --dry-run",
           "Run it as root on the master, then on each standby that you keep. The database restarts once, under its "
           "own systemd unit. A service without a database loses its addresses. Asks for confirmation. Repeat it "
           "after an interruption." },
-        { "member", "list|add|token|promote|remove|update ...", "list or change the members of the cluster",
+        { "member", "list|invite|replace|remove|add|token|promote|update", "list or change the members of the cluster",
           1, 4, CTL_OPTION_IF_NEEDED | CTL_OPTION_DRY_RUN | CTL_OPTION_KEEP_CERTIFICATE | CTL_OPTION_YES | CTL_OPTION_FORCE, false, true, ctl_member,
-          "member add db3 10.0.0.4",
+          "member invite db3 10.0.0.4",
           "list\tprint one line for each member\n"
-          "add NAME ADDRESS [witness|observer]\tprint a token for \"failoverd --join\" on the new node\n"
+          "invite NAME ADDRESS [witness|observer]\tadd a member, and print the line that sets its machine up; needs root on a database node\n"
+          "replace NAME [ADDRESS]\tthe same in place of a dead member\n"
+          "add NAME ADDRESS [witness|observer]\tonly add it, and print a token for \"failoverd --join\"\n"
           "token NAME\tprint the token again, until the node has joined\n"
           "promote ID\tgive an observer a vote\n"
-          "remove ID\tremove a member, and revoke its certificate\n"
+          "remove ID\tremove a member, also from all files, and revoke its certificate\n"
           "update ID ADDRESS [ADDRESS-FOR-CLIENTS]\tchange the address or the ports\n"
           "ID is the number or name of a member; ADDRESS may have a port, or be a URL.\n"
           "Exit status: 1 ID is unknown, 4 refused." },

@@ -11,8 +11,12 @@
 #include "daemon/tls/tls.h"
 
 #define TLS_ENROLMENT_PATH "/v1/tls/certificate"
-/* In the directory for TLS: what the guided set-up tells an invited machine, as a JSON object. */
+/*
+ * In the directory for TLS: what the guided set-up tells an invited machine, as a JSON object. A file with "-" and that
+ * member's name after this one comes first.
+ */
 #define TLS_PLAN_FILE "setup-plan"
+enum { TLS_PLAN_MAX = 1024 * 1024 }; /* bytes */
 /* There too, followed by a service: a link to the certificate of its database, whose expiry is watched. */
 #define TLS_DATABASE_LINK "database-"
 

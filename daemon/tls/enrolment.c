@@ -25,7 +25,7 @@
 
 enum {
         RETRY_USEC = 200000,
-        ANSWER_MAX = 64 * 1024,
+        ANSWER_MAX = TLS_PLAN_MAX + 64 * 1024,
 };
 
 /* As "hostname --fqdn". */
@@ -73,8 +73,10 @@ static int reach(const struct tls_invitation *i, SSL **ret, char problem[static 
 
         endpoint_print(&i->issuer, where, sizeof(where));
         if (fd < 0)
-                return problem_set(problem, fd, "cannot reach %s: %s; failoverd must run there",
-                                   where, strerror(-fd));
+                return problem_set(
+                        problem, fd,
+                        "cannot reach %s: %s; failoverd must run there, and the firewall must let TCP port %u through",
+                        where, strerror(-fd), i->issuer.port);
         must_succeed(ssl && SSL_set_fd(ssl, fd) && BIO_set_close(SSL_get_rbio(ssl), BIO_CLOSE) &&
                      SSL_set_min_proto_version(ssl, TLS1_3_VERSION));
         if (SSL_connect(ssl) != 1)

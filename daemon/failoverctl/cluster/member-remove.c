@@ -1,9 +1,11 @@
 /* member remove. The member's certificate can only be found beforehand, so the record notes it for the revocation. */
 #include <string.h>
 
-#include "daemon/failoverctl/procedure/procedure.h"
+#include "daemon/failoverctl/cluster/member.h"
+#include "daemon/failoverctl/config/config.h"
+#include "election/base/words.h"
 
-enum { TRIES_MAX = 5 };
+#define RETRYING_MAX (4 * USEC_PER_SEC)
 
 static const char *serial_of(const json_t *member)
 {
@@ -37,7 +39,7 @@ static void ask(struct ctl *c, enum ctl_method method, const char *path, struct 
                 ret);
 }
 
-static enum step_state find_member(struct run *r)
+enum step_state removal_find(struct run *r)
 {
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 }, tls = { 0 };
         const char *what = r->c->options.arguments[1], *serial = "", *why;
@@ -79,7 +81,7 @@ static bool is_removed(const struct run *r, const json_t *record)
                !find_by(value_at(a.body, "members"), "name", text_at(record, "notes.name"));
 }
 
-static enum ctl_exit send_removal(struct run *r)
+enum ctl_exit removal_send(struct run *r)
 {
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
         char path[CTL_URL_SIZE] = "/v2/members/";
@@ -102,18 +104,18 @@ static enum ctl_exit tell_removal(struct run *r)
         return CTL_YES;
 }
 
-static bool revokes(const struct run *r)
+/* With --keep-certificate, the node will return. */
+static bool is_for_good(const struct run *r)
 {
         return !r->c->options.keep_certificate;
 }
 
 /* Removing the leader causes an election, and a second revocation does no harm. */
-static enum step_state look_revoked(struct run *r)
+enum step_state removal_look_revoked(struct run *r)
 {
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
         const char *name = text_at(r->notes, "name"), *serial = text_at(r->notes, "serial");
         char path[CTL_URL_SIZE] = "/v1/tls/revoke";
-        unsigned *n_tries = r->userdata;
         struct ctl *c = r->c;
 
         if (!bool_at(r->notes, "revokes"))
@@ -127,7 +129,7 @@ static enum step_state look_revoked(struct run *r)
         if (strcmp(c->endpoints[c->preferred].name, name) == 0)
                 c->preferred = (c->preferred + 1) % c->n_endpoints;
         ask(c, CTL_POST, path, &a);
-        if (a.status != 200 && a.status / 100 != 4 && ++*n_tries < TRIES_MAX)
+        if (a.status != 200 && a.status / 100 != 4 && run_waited(r) < RETRYING_MAX)
                 return STEP_WAITS;
         if (a.status != 200)
                 fprintf(stderr,
@@ -139,23 +141,44 @@ static enum step_state look_revoked(struct run *r)
         return STEP_DONE;
 }
 
+/*
+ * The member is gone, whatever becomes of this. Two voters are no valid configuration for an automatic failover, so
+ * the block of the third stays, and is taken up by its successor.
+ */
+static enum ctl_exit remove_block(struct run *r)
+{
+        const char *name = text_at(r->notes, "name");
+        const bool is_json = r->c->options.json;
+        char option[sizeof("member..address") + NAME_SIZE];
+        json_auto_t *edits = json_object();
+
+        words_print(option, sizeof(option), "member.%s.address", name);
+        (void)json_object_set_new(edits, option, json_null()); /* fails only without memory */
+        r->c->options.json = false; /* the command's object is printed already */
+        if (cluster_config_apply(r->c, edits) != CTL_YES)
+                fprintf(stderr,
+                        "failoverctl: warning: the files keep the block of %s; to remove it later, run: failoverctl config unset %s\n",
+                        name, option);
+        r->c->options.json = is_json;
+        return CTL_YES;
+}
+
 /* clang-format off */
 static const struct step steps[] = {
-        { "remove", "ask the leader, which may still refuse, to remove member {member}", .act = send_removal },
+        { "remove", "ask the leader, which may still refuse, to remove member {member}", .act = removal_send },
         { "tell",   NULL, .act = tell_removal },
-        { "revoke", "revoke its certificate, if it has one", .applies = revokes, .look = look_revoked, .interval = USEC_PER_SEC,
+        { "revoke", "revoke its certificate, if it has one", .applies = is_for_good, .look = removal_look_revoked, .interval = USEC_PER_SEC,
           .leaves = "its certificate may still be valid.\nRepeat this command. If that fails, use \"failoverctl tls revoke\"" },
+        { "files",  "remove its block from each node's configuration", .applies = is_for_good, .act = remove_block },
 };
 /* clang-format on */
 
-const struct procedure remove_member = { "member-remove",      "member remove {member}",
-                                         STEPS(steps),         .record = RECORD_IN_OWN_FILE,
-                                         .admit = find_member, .assess = assess,
-                                         .stands = is_removed, .tell_end = run_tell_failure };
+const struct procedure remove_member = { "member-remove",       "member remove {member}",
+                                         STEPS(steps),          .record = RECORD_IN_OWN_FILE,
+                                         .admit = removal_find, .assess = assess,
+                                         .stands = is_removed,  .tell_end = run_tell_failure };
 
 enum ctl_exit ctl_remove_member(struct ctl *c)
 {
-        unsigned n_tries = 0;
-
-        return procedure_run(c, &remove_member, &n_tries);
+        return procedure_run(c, &remove_member, NULL);
 }

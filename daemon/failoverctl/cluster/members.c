@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "daemon/failoverctl/cluster/member.h"
 #include "daemon/failoverctl/orders/plan.h"
 #include "election/base/status/conditions.h"
 #include "system/lookup.h"
@@ -375,6 +376,7 @@ enum ctl_exit ctl_member(struct ctl *c)
                 { "list", list },       { "add", add },
                 { "promote", promote }, { "remove", remove_member },
                 { "update", update },   { "token", token },
+                { "invite", ctl_invite_member }, { "replace", ctl_replace_member },
         };
 
         if (c->options.if_needed && strcmp(c->options.arguments[0], "add") != 0)
@@ -383,5 +385,5 @@ enum ctl_exit ctl_member(struct ctl *c)
                 if (strcmp(verbs[i].verb, c->options.arguments[0]) == 0)
                         return verbs[i].run(c);
         }
-        return complain_about("list|add|token|promote|remove|update ...");
+        return complain_about("list|invite|replace|remove|add|token|promote|update ...");
 }

@@ -14,7 +14,7 @@ const struct field database_fields[] = {
         FIELD(struct database, ca),          FIELD(struct database, version),     FIELD(struct database, bin_dir),
         FIELD(struct database, listen),      FIELD(struct database, system_id),   FIELD(struct database, real_dir),
         FIELD(struct database, is_standby),  FIELD(struct database, is_mariadb),  FIELD(struct database, has_log),
-        FIELD(struct database, has_own_files), { 0 },
+        FIELD(struct database, has_own_files), FIELD(struct database, unit), { 0 },
 };
 /* clang-format on */
 

@@ -208,6 +208,29 @@ enum ctl_exit setup_config_try(struct ctl *c, const char *text);
 /* Writes the file of --config, unless it has @text already. Refuses to replace any other. */
 enum ctl_exit setup_config_install(struct ctl *c, const char *text);
 
+/* A file of the configuration, or one that the configuration names. */
+struct config_file {
+        struct config_file *next;
+        const char *path, *text;
+        const char *owner; /* "": root */
+        int64_t mode;
+};
+
+extern const struct field config_file_fields[];
+
+/* The same two for the main file, or for one in conf.d. */
+enum ctl_exit config_try_file(struct ctl *c, const struct config_file *file);
+enum ctl_exit config_install_file(struct ctl *c, const struct config_file *file);
+/* Like setup_config_try(), for a machine that has only these @files. The first is the main one. */
+enum ctl_exit config_try_files(struct host *h, const struct config_file *files);
+/* Writes them as if @root were the root directory. @ret is where the main one is. */
+enum ctl_exit config_write_below(struct host *h, const char *root, const struct config_file *files,
+                                 const char **ret);
+/* The files that make up this machine's configuration. */
+enum ctl_exit config_read_files(struct host *h, struct config_file **ret);
+/* The value of an option of @database that is a text or a word, or "". */
+const char *config_setting(const struct conf_database *database, const char *name);
+
 /* A member of a cluster that is yet to be configured. */
 struct config_member {
         struct config_member *next;
@@ -226,6 +249,7 @@ struct config_edit {
 
 /* Replaces the first @edit->before in the file of --config, if there is one. All else stays, comments too. */
 enum ctl_exit config_edit(struct host *h, const struct config_edit *edit);
+enum ctl_exit config_edit_file(struct host *h, const char *path, const struct config_edit *edit);
 
 /* --- database.c */
 
@@ -248,7 +272,8 @@ struct database {
 
         /* MariaDB and MySQL */
         bool is_mariadb, has_log;
-        bool has_own_files; /* a server runs here with other option files than the usual ones */
+        bool has_own_files; /* a server runs here whose option files are not known */
+        const char *unit; /* of a running server that has its own @config_file */
 };
 
 extern const struct field database_fields[];
@@ -292,7 +317,9 @@ const char *postgres_ask(struct host *h, const struct database *db, const char *
 
 enum { MYSQL_USUAL_PORT = 3306 };
 
-/* Appends the one that the usual option files describe to @list, if a server is installed. */
+/* If a server is installed, appends to @list what the usual option files describe, and each that runs with its own. */
 void mysql_find(struct host *h, struct database **list);
+/* The one that @config_file describes, or with "" the usual option files; or NULL. */
+struct database *mysql_read(struct host *h, const char *config_file);
 /* @user NULL is root, with the password in its ~/.my.cnf if it needs one. */
 const char *mysql_ask(struct host *h, const struct database *db, const char *user, const char *sql);

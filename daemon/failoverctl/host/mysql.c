@@ -1,5 +1,6 @@
-/* Finds the MariaDB or MySQL database of this machine, and asks it. */
+/* Finds the MariaDB or MySQL databases of this machine, and asks one. */
 #include <fnmatch.h>
+#include <sys/stat.h>
 
 #include "daemon/failoverctl/host/host.h"
 #include "election/base/memory.h"
@@ -7,6 +8,9 @@
 #include "system/distribution.h"
 #include "system/files.h"
 #include "system/io.h"
+
+#define SERVERS "@(mariadbd|mysqld)"
+#define DEFAULTS_FILE "--defaults-file="
 
 /* The last value of the option @pattern in what "--print-defaults" says, or @usual. */
 static const char *option_in(struct host *h, const char *arguments, const char *pattern,
@@ -62,20 +66,36 @@ static void read_data(struct host *h, struct database *db)
         }
 }
 
+static bool is_in(const struct database *db, const char *dir)
+{
+        _cleanup_(freep) char *real = realpath(db->data_dir, NULL);
+
+        return real && streq(real, dir);
+}
+
 static void note_server(struct host *h, pid_t pid, const char *dir, void *userdata)
 {
         struct database *db = userdata;
-        _cleanup_(freep) char *real = realpath(db->data_dir, NULL);
-        bool is_ours = real && streq(real, dir);
+        const char *config_file = host_argument_of(h, pid, DEFAULTS_FILE);
 
-        db->is_running |= is_ours;
-        db->has_own_files |= !is_ours || host_argument_of(h, pid, "--defaults-file=")[0];
+        if (!is_in(db, dir)) {
+                db->has_own_files |= !config_file[0] && !db->config_file[0];
+                return;
+        }
+        db->is_running = true;
+        db->has_own_files |= !streq(config_file, db->config_file);
+        if (db->config_file[0])
+                db->unit = unit_of_process(h, pid);
 }
 
-static struct database *find_by_server(struct host *h, const char *server)
+static struct database *find_by_server(struct host *h, const char *server, const char *config_file)
 {
         const char *version = file_exists(server) ? HOST_RUN(h, NULL, server, "--version") : NULL;
-        const char *arguments = version ? HOST_RUN(h, NULL, server, "--print-defaults") : NULL;
+        const char *own = host_print(h, DEFAULTS_FILE "%s", config_file);
+        const char *arguments = !version ? NULL
+                                : config_file[0]
+                                        ? HOST_RUN(h, NULL, server, own, "--print-defaults")
+                                        : HOST_RUN(h, NULL, server, "--print-defaults");
         unsigned major, minor;
         struct database *db;
 
@@ -85,22 +105,45 @@ static struct database *find_by_server(struct host *h, const char *server)
         db = database_new(h, "mysql");
         db->is_mariadb = strstr(version, WORDS_OF(mariadbd, "MariaDB"));
         db->title = host_print(h, "%s %u.%u", db->is_mariadb ? "MariaDB" : "MySQL", major, minor);
+        db->config_file = config_file;
         read_options(h, db, arguments);
         read_data(h, db);
-        host_each_server(h, "@(mariadbd|mysqld)", note_server, db);
+        host_each_server(h, SERVERS, note_server, db);
         return db;
 }
 
-void mysql_find(struct host *h, struct database **list)
+/* Root will add a line to the file, and any user can start a process that names one. */
+struct database *mysql_read(struct host *h, const char *config_file)
 {
         static const char *const servers[] = { "/usr/sbin/mariadbd", "/usr/libexec/mariadbd",
                                                "/usr/sbin/mysqld", "/usr/libexec/mysqld" };
         struct database *db = NULL;
+        struct stat st;
 
+        if (config_file[0] && (config_file[0] != '/' || lstat(config_file, &st) < 0 ||
+                               !S_ISREG(st.st_mode) || st.st_uid != 0))
+                return NULL;
         for (size_t i = 0; !db && i < sizeof(servers) / sizeof(servers[0]); i++)
-                db = find_by_server(h, servers[i]);
+                db = find_by_server(h, servers[i], config_file);
+        return db;
+}
+
+static void add_running(struct host *h, pid_t pid, const char *dir, void *userdata)
+{
+        const char *config_file = host_argument_of(h, pid, DEFAULTS_FILE);
+        struct database **list = userdata, *db = config_file[0] ? mysql_read(h, config_file) : NULL;
+
+        if (db && is_in(db, dir) && !DATABASE_FIND(*list, data_dir, db->data_dir))
+                LL_APPEND(*list, db);
+}
+
+void mysql_find(struct host *h, struct database **list)
+{
+        struct database *db = mysql_read(h, "");
+
         if (db)
                 LL_APPEND(*list, db);
+        host_each_server(h, SERVERS, add_running, (void *)list);
 }
 
 const char *mysql_ask(struct host *h, const struct database *db, const char *user, const char *sql)

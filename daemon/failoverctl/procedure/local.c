@@ -20,7 +20,8 @@
 #include "system/files.h"
 
 /* The procedures with RECORD_IN_OWN_FILE. */
-static const char *const own_names[] = { "secede", "member-remove" };
+static const char *const own_names[] = { "secede", "member-remove", "member-invite",
+                                         "member-replace" };
 
 /* @name is "" for RECORD_IN_FILE, here and below. */
 static char *path_of(const struct ctl *c, const char *name, char ret[static PATH_MAX])

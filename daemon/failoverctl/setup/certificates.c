@@ -124,6 +124,10 @@ enum ctl_exit setup_choose_sslmode(struct setup *s)
         const char *path = s->own.database->certificate, *flaw;
         char name[HOST_SIZE];
 
+        s->plan.sslmode = SETUP_SSLMODE_AUTO;
+        if (s->added &&
+            !(conf_tls_uses_cluster_ca(s->c->conf) && tls_authority_is_here(s->c->conf)))
+                return CTL_YES;
         s->plan.sslmode = "verify-full";
         if (!path[0])
                 return CTL_YES;
@@ -159,16 +163,25 @@ enum ctl_exit setup_check_certificate(struct setup *s)
         const char *path = s->own.database->certificate, *flaw;
         char name[HOST_SIZE];
 
-        if (!path[0] || streq(s->plan.sslmode, "require"))
+        if (s->added && setup_certifies(s) && !tls_authority_is_here(s->c->conf))
+                return ctl_fail(s->c, CTL_REFUSED,
+                                "the service's password and certificate need %s; copy it from %s",
+                                conf_tls_path(s->c->conf, CONF_TLS_CA_KEY).s, s->plan.first);
+        if (!path[0] || streq(s->plan.sslmode, "require") || !setup_certifies(s))
                 return CTL_YES;
         CTL_TRY(read_own(s, &chain));
         flaw = verify(store, chain, NULL);
+        if (flaw && s->is_newcomer)
+                return ctl_fail(
+                        s->c, CTL_REFUSED,
+                        "the other nodes could not verify %s: %s. Append its CA to %s on each of them, and repeat the invitation",
+                        path, flaw, setup_tls_path(s->kind, s->plan.service, SETUP_AUTHORITIES).s);
         if (flaw)
                 return ctl_fail(
                         s->c, CTL_REFUSED,
-                        "the other nodes could not verify %s: %s. Run \"failoverctl setup --database-ca FILE\" with its CA on %s, "
+                        "the other nodes could not verify %s: %s. Run \"failoverctl %s --database-ca FILE\" with its CA on %s, "
                         "and on each database node that has joined; then repeat this line",
-                        path, flaw, s->plan.first);
+                        path, flaw, setup_command(s), s->plan.first);
         if (streq(s->plan.sslmode, "verify-full") &&
             !names_this_node(s, sk_X509_value(chain, 0), name))
                 return ctl_fail(

@@ -1,17 +1,15 @@
-/* failoverctl setup: begins a machine's set-up or goes on with it, and says what comes next. */
+/* failoverctl setup, and add: begins a machine's set-up or goes on with it, and says what comes next. */
 #include <errno.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/base/login.h"
-#include "daemon/failoverctl/procedure/procedure.h"
 #include "daemon/failoverctl/setup/internal.h"
 #include "daemon/tls/authority.h"
 #include "daemon/tls/certificate.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"
-#include "system/clock.h"
 #include "system/files.h"
 
 /* --- Inviting the others */
@@ -29,12 +27,12 @@ static int publish(const struct conf *conf, void *userdata, char problem[static 
 }
 
 /* CAs may have been added to the file since the plan was made. */
-static enum ctl_exit publish_plan(struct setup *s)
+static enum ctl_exit refresh_plan(struct setup *s)
 {
-        if (s->kind)
-                CTL_TRY(setup_add_authorities(
-                        s, setup_tls_path(s->kind, s->plan.service, SETUP_AUTHORITIES).s));
-        return setup_as_engine(s->c, publish, s);
+        if (!s->kind || !setup_certifies(s))
+                return CTL_YES;
+        return setup_add_authorities(s,
+                                     setup_tls_path(s->kind, s->plan.service, SETUP_AUTHORITIES).s);
 }
 
 /* A line that was printed before stays good. A member that has been here needs none. */
@@ -61,7 +59,7 @@ static enum ctl_exit invite_all(struct setup *s, json_t *tokens)
         const struct conf_path path = setup_path(s->c, SETUP_TOKENS);
         json_auto_t *printed = json_load_file(path.s, 0, NULL);
 
-        CTL_TRY(publish_plan(s));
+        CTL_TRY(setup_as_engine(s->c, publish, s));
         for (int wants_witnesses = 1; wants_witnesses >= 0; wants_witnesses--)
                 for (const struct config_member *m = s->plan.members; m; m = m->next)
                         if (m->witness == wants_witnesses &&
@@ -83,8 +81,8 @@ static enum ctl_exit start_background(struct setup *s)
         CTL_TRY(setup_mark(s, &s->own.has_invited));
         if (!HOST_RUN(s->host, NULL, "systemd-run", "--quiet", "--collect", "--unit", SETUP_UNIT,
                       "--description", "The rest of failoverd's set-up", "--property",
-                      "Restart=on-abnormal", "--property", "RestartSec=3s", self, "setup",
-                      "--in-background"))
+                      "Restart=on-abnormal", "--property", "RestartSec=3s", self,
+                      s->added ? "add" : "setup", "--in-background", s->added))
                 return ctl_fail(s->c, CTL_NO, "cannot start " SETUP_UNIT ": %s", s->host->error);
         return CTL_YES;
 }
@@ -99,15 +97,15 @@ static json_t *what_is_left(const struct setup *s)
                 const char *text;
         } items[] = {
                 { s->kind, "Backups: failoverd takes none." },
-                { true,
+                { !s->added,
                   "Fencing, or a watchdog: without one, a master whose machine hangs can serve again when it recovers." },
-                { true, "Monitoring: the token is in /etc/failoverd/" SETUP_MONITORING_TOKEN
-                        " on the first machine, once it has a quorum." },
+                { !s->added, "Monitoring: the token is in /etc/failoverd/" SETUP_MONITORING_TOKEN
+                             " on the first machine, once it has a quorum." },
                 { s->kind && !s->plan.vip[0],
                   "How clients find the master, since there is no virtual IP." },
                 { setup_is_postgres(s) && !s->plan.clients[0] && !s->plan.database->has_data,
                   "Who may log in: pg_hba.conf has no new rule for clients." },
-                { s->kind && !streq(s->plan.sslmode, "verify-full"),
+                { s->kind && setup_certifies(s) && !streq(s->plan.sslmode, "verify-full"),
                   "Certificates that name the database nodes, so that replication can have sslmode = verify-full." },
                 { !s->kind, "A check, so that the address stays where your program works." },
         };
@@ -125,10 +123,10 @@ static json_t *lines_for_others(const struct setup *s, json_t *tokens)
         const char *name;
 
         json_object_foreach(tokens, name, token)
-                (void)json_object_set_new(lines, name, /* fails only without memory */
-                                          json_sprintf("failoverctl setup%s --join %s",
-                                                       s->c->options.yes ? " --yes" : "",
-                                                       json_string_value(token)));
+                (void)json_object_set_new(
+                        lines, name, /* fails only without memory */
+                        json_sprintf("failoverctl %s%s --join %s", setup_command(s),
+                                     s->c->options.yes ? " --yes" : "", json_string_value(token)));
         return lines;
 }
 
@@ -138,8 +136,11 @@ static void print_state(const struct setup *s, json_t *lines)
         json_t *line;
 
         if (json_object_size(lines) > 0) {
-                printf("\nRun each line as root on its machine. It works once, within %d hours.\n",
-                       TLS_INVITATION_HOURS);
+                if (s->added)
+                        puts("\nRun each line as root on its machine, unless you have done so.");
+                else
+                        printf("\nRun each line as root on its machine. It works once, within %d hours.\n",
+                               TLS_INVITATION_HOURS);
                 json_object_foreach(lines, name, line)
                         printf("\non %s:\n    %s\n", name, json_string_value(line));
         } else if (setup_is_first(s) && !s->own.is_finished) {
@@ -148,6 +149,8 @@ static void print_state(const struct setup *s, json_t *lines)
         } else if (s->missing[0]) {
                 printf("\n%s has joined. There is no failover until the printed line has been run on %s.\n",
                        node, s->missing);
+        } else if (s->is_protected && s->added) {
+                printf("\n%s has joined, and %s can fail over.\n", node, s->added);
         } else if (s->is_protected) {
                 printf("\n%s has joined, and the cluster is complete: %s can fail over.\n", node,
                        s->plan.service);
@@ -179,24 +182,14 @@ static enum ctl_exit conclude(const struct setup *s, json_t *tokens)
 
 static const struct procedure *procedure_of(const struct setup *s)
 {
+        if (s->added)
+                return setup_is_first(s) ? &addition_first : &addition_joining;
         return setup_is_first(s) ? &setup_first : &setup_joining;
 }
 
-/* The command prints its own object. */
-static enum ctl_exit tell_end_as_json(struct run *r, enum ctl_exit exit_status, const char *text)
-{
-        return exit_status == CTL_YES ? CTL_YES : ctl_fail(r->c, exit_status, "%s", text);
-}
-
-/* Procedures, and the agents' jobs, take the service from the first argument. */
 static enum ctl_exit run(struct setup *s)
 {
-        struct procedure p = *procedure_of(s);
-
-        p.tell_end = s->c->options.json ? tell_end_as_json : NULL;
-        s->c->options.arguments[0] = s->plan.service;
-        s->c->options.n_arguments = 1;
-        return procedure_run(s->c, &p, s);
+        return setup_run_procedure(s->c, procedure_of(s), s->plan.service, s);
 }
 
 static enum ctl_exit run_in_background(struct setup *s)
@@ -232,7 +225,8 @@ static enum ctl_exit go_on(struct setup *s)
                 return CTL_YES;
         if (!setup_is_first(s))
                 return finish_joining(s);
-        CTL_TRY(invite_all(s, tokens));
+        CTL_TRY(refresh_plan(s));
+        CTL_TRY(s->added ? setup_publish_addition(s, tokens) : invite_all(s, tokens));
         if (!unit_is_loaded(SETUP_UNIT) && setup_load(s) && !s->own.is_finished)
                 CTL_TRY(start_background(s));
         return conclude(s, tokens);
@@ -243,12 +237,7 @@ static enum ctl_exit go_on(struct setup *s)
 static enum ctl_exit take_token(struct setup *s, struct tls_invitation *ret)
 {
         const char *token = s->c->options.join;
-        char line[CTL_SECRET_SIZE];
 
-        if (strcmp(token, "-") == 0 && !ctl_read_secret("-", line))
-                return CTL_USAGE;
-        if (strcmp(token, "-") == 0)
-                token = line;
         if (!setup_token_parse(token, ret))
                 return ctl_fail(
                         s->c, CTL_USAGE,
@@ -262,22 +251,11 @@ static enum ctl_exit take_token(struct setup *s, struct tls_invitation *ret)
         return CTL_YES;
 }
 
-/* The other machine has read its clock at some time between our two readings. */
-static int64_t clock_offset(int64_t before_ms, int64_t theirs_ms)
-{
-        int64_t after_ms = (int64_t)(clock_wall() / USEC_PER_MSEC);
-
-        return theirs_ms < before_ms  ? before_ms - theirs_ms
-               : theirs_ms > after_ms ? after_ms - theirs_ms
-                                      : 0;
-}
-
 static enum ctl_exit check_machine(struct setup *s)
 {
-        const char *text = setup_configuration(s, SETUP_TRIAL);
         struct conf_complaint mistake;
 
-        CTL_TRY(setup_config_try(s->c, text));
+        CTL_TRY(setup_try(s, s->c, SETUP_TRIAL));
         if (member_is_mistaken(s->c->conf, &mistake))
                 return ctl_fail(s->c, CTL_REFUSED,
                                 "this line is for %s, but this machine is another member",
@@ -287,63 +265,56 @@ static enum ctl_exit check_machine(struct setup *s)
 
 static enum ctl_exit fetch_plan(struct setup *s)
 {
-        json_auto_t *answer = NULL;
-        char problem[TLS_PROBLEM_SIZE];
         struct tls_invitation invitation;
-        int64_t before_ms;
+        struct setup_preview preview;
 
         CTL_TRY(take_token(s, &invitation));
-        before_ms = (int64_t)(clock_wall() / USEC_PER_MSEC);
-        if (tls_preview(&invitation, &answer, problem) < 0)
-                return ctl_fail(
-                        s->c, CTL_NO,
-                        "%s. \"failoverctl setup\" on the first machine prints the lines that are good now",
-                        problem);
-        fields_read(s->host, setup_plan_fields, json_object_get(answer, "plan"), &s->plan);
+        CTL_TRY(setup_preview(
+                s->host, &invitation,
+                "\"failoverctl setup\" on the first machine prints the lines that are good now",
+                &preview));
+        fields_read(s->host, setup_plan_fields, preview.plan, &s->plan);
         if (!setup_plan_is_valid(&s->plan, invitation.name) || !setup_take_kind(s))
                 return ctl_fail(
                         s->c, CTL_NO,
                         "cannot use the first machine's plan; install the same version of failoverd on both");
         CTL_TRY(check_machine(s));
-        CTL_TRY(setup_examine_clock(s, clock_offset(before_ms, integer_at(answer, "time_ms"))));
-        if (!s->kind || config_find_member(s->plan.members, invitation.name)->witness)
-                return CTL_YES;
-        return s->kind->match(s, setup_find_databases(s->host));
+        return setup_examine_clock(s, &preview);
 }
 
-static void show_steps(struct setup *s)
+static enum ctl_exit follow_plan(struct setup *s)
 {
-        const struct procedure *p = procedure_of(s);
-        const struct run r = { .c = s->c, .userdata = s };
-        unsigned n = 0;
-
-        for (const struct step *step = p->steps; step < p->steps + p->n_steps; step++)
-                if (step->text && (!step->applies || step->applies(&r)))
-                        printf("%u. %s\n", ++n, step->text);
-        putchar('\n');
+        CTL_TRY(s->added ? setup_fetch_addition(s, s->c->options.join) : fetch_plan(s));
+        if (!s->kind || config_find_member(s->plan.members, s->own.node)->witness)
+                return CTL_YES;
+        return s->kind->match(s, setup_find_free_databases(s));
 }
 
 static enum ctl_exit begin(struct setup *s)
 {
         const struct ctl_options *o = &s->c->options;
+        const char *path = setup_configuration(s, SETUP_TRIAL).path;
         struct stat st;
 
-        if (lstat(o->config, &st) == 0)
+        if (s->added && conf_service_by_name(s->c->conf, s->added))
+                return ctl_fail(s->c, CTL_REFUSED, "this node has a service %s already", s->added);
+        if (lstat(path, &st) == 0)
                 return ctl_fail(
                         s->c, CTL_REFUSED,
                         "%s exists, and is never replaced; move it away first, or go on by hand",
-                        o->config);
+                        path);
         if (o->database_ca)
                 CTL_TRY(setup_add_authorities(s, o->database_ca));
-        CTL_TRY(o->join ? fetch_plan(s) : setup_ask(s));
+        CTL_TRY(o->join ? follow_plan(s) : setup_ask(s));
         CTL_TRY(setup_examine(s));
         if (!o->json)
-                printf("\n%s will be:\n\n%s\n", o->config, setup_configuration(s, SETUP_REAL));
+                printf("\n%s will be:\n\n%s\n", path, setup_configuration(s, SETUP_REAL).text);
         if (o->dry_run)
                 return run(s);
         if (!o->json)
-                show_steps(s);
-        if (!ctl_is_confirmed(s->c, "Set this machine up?", "nothing was changed"))
+                setup_show_steps(s->c, procedure_of(s), s);
+        if (!ctl_is_confirmed(s->c, s->added ? "Add the service here?" : "Set this machine up?",
+                              "nothing was changed"))
                 return CTL_REFUSED;
         return go_on(s);
 }
@@ -382,20 +353,22 @@ static bool has_other_answers(const struct setup *s)
 
 static enum ctl_exit load_configuration(struct setup *s)
 {
-        const char *text = setup_configuration(s, SETUP_REAL);
-        bool exists = file_exists(s->c->options.config);
+        const char *path = setup_configuration(s, SETUP_REAL).path;
+        bool exists = file_exists(path);
 
         if (!exists && (s->own.is_bound || s->own.is_finished))
                 return ctl_fail(s->c, CTL_REFUSED,
                                 "this machine was set up before; to begin anew, remove %s",
-                                setup_path(s->c, SETUP_STATE).s);
-        CTL_TRY(exists ? ctl_find_endpoints(s->c) : setup_config_try(s->c, text));
+                                setup_state_path(s));
+        if (!exists)
+                CTL_TRY(setup_try(s, s->c, SETUP_REAL));
+        else if (!s->added)
+                CTL_TRY(ctl_find_endpoints(s->c));
         if (!setup_service(s) || !streq(s->own.node, s->c->conf->node.name) ||
             (s->own.database && !setup_service(s)->database))
                 return ctl_fail(
                         s->c, CTL_REFUSED,
-                        "%s is no longer the one that the set-up has written; go on by hand",
-                        s->c->options.config);
+                        "%s is no longer the one that the set-up has written; go on by hand", path);
         return CTL_YES;
 }
 
@@ -413,9 +386,9 @@ static enum ctl_exit resume(struct setup *s)
                 return ctl_fail(
                         s->c, CTL_REFUSED,
                         "a set-up with other answers has begun here; repeat it without them, or take it back with --discard");
-        if (o->join)
+        if (o->join && !s->added)
                 CTL_TRY(take_token(s, &invitation));
-        if (o->database_ca && s->own.database && !o->dry_run) {
+        if (o->database_ca && s->own.database && setup_certifies(s) && !o->dry_run) {
                 CTL_TRY(setup_add_authorities(s, o->database_ca));
                 CTL_TRY(setup_write_certificate(s));
         }
@@ -428,10 +401,8 @@ static bool has_answers(const struct ctl_options *o)
                o->clients || o->database;
 }
 
-enum ctl_exit ctl_setup(struct ctl *c)
+static enum ctl_exit check_usage(struct ctl *c)
 {
-        _cleanup_(host_done) struct host host = { .c = c, .error = "" };
-        struct setup s = setup_empty(&host);
         const struct ctl_options *o = &c->options;
 
         if (geteuid() != 0)
@@ -444,9 +415,65 @@ enum ctl_exit ctl_setup(struct ctl *c)
                 return ctl_fail(c, CTL_USAGE,
                                 "with --join, the answers come from the first machine");
         (void)umask(022); /* the engine and the database read what is written here */
-        if (setup_load(&s) && setup_take_kind(&s))
-                return resume(&s);
+        return CTL_YES;
+}
+
+static enum ctl_exit read_token(struct host *h)
+{
+        struct ctl_options *o = &h->c->options;
+        char line[CTL_SECRET_SIZE];
+
+        if (!o->join || !streq(o->join, "-"))
+                return CTL_YES;
+        if (!ctl_read_secret("-", line))
+                return CTL_USAGE;
+        o->join = host_print(h, "%s", line);
+        return CTL_YES;
+}
+
+static enum ctl_exit begin_or_resume(struct setup *s)
+{
+        const struct ctl_options *o = &s->c->options;
+
+        if (setup_load(s) && setup_take_kind(s))
+                return resume(s);
         if (o->discard || o->in_background)
-                return ctl_fail(c, CTL_NO, "no set-up has begun on this machine");
-        return begin(&s);
+                return ctl_fail(s->c, CTL_NO, "no set-up has begun on this machine");
+        return begin(s);
+}
+
+enum ctl_exit ctl_setup(struct ctl *c)
+{
+        _cleanup_(host_done) struct host host = { .c = c, .error = "" };
+        struct setup s = setup_empty(&host);
+
+        CTL_TRY(check_usage(c));
+        CTL_TRY(read_token(&host));
+        if (!has_answers(&c->options) && setup_is_invited(c, c->options.join))
+                return setup_arrive(&host, c->options.join);
+        return begin_or_resume(&s);
+}
+
+enum ctl_exit ctl_add_service(struct ctl *c)
+{
+        _cleanup_(host_done) struct host host = { .c = c, .error = "" };
+        struct setup s = setup_empty(&host), earlier;
+
+        s.added = c->options.arguments[0];
+        if (!name_is_valid(s.added))
+                return ctl_fail(
+                        c, CTL_USAGE,
+                        "the name of a service has letters, digits, '.', '_' and '-', unlike \"%s\"",
+                        s.added);
+        CTL_TRY(check_usage(c));
+        CTL_TRY(read_token(&host));
+        CTL_TRY(ctl_find_endpoints(c));
+        if (c->is_config_refused)
+                return CTL_USAGE;
+        /* A service of this name was added once, and has been removed since. */
+        earlier = s;
+        if (setup_load(&earlier) && earlier.own.is_finished &&
+            !conf_service_by_name(c->conf, s.added) && !c->options.discard)
+                return begin(&s);
+        return begin_or_resume(&s);
 }

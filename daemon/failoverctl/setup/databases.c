@@ -22,7 +22,7 @@ static enum ctl_exit ask_agent(struct setup *s, const char *config_file, json_t 
         if (config_file)
                 db.config_file = config_file;
         trial.own.database = &db;
-        exit_status = setup_config_try(&quiet, setup_configuration(&trial, SETUP_TRIAL));
+        exit_status = setup_try(&trial, &quiet, SETUP_TRIAL);
         if (exit_status == CTL_YES)
                 exit_status = ctl_run_agent_job(&quiet, "preflight", false, findings);
         ctl_client_done(&quiet);

@@ -19,6 +19,7 @@
 #include "daemon/failoverctl/machine/machine.h"
 #include "daemon/failoverctl/setup/internal.h"
 #include "election/base/words.h"
+#include "system/clock.h"
 #include "system/files.h"
 #include "system/io.h"
 
@@ -34,13 +35,13 @@ enum {
 
 /* --- This machine */
 
-static enum ctl_exit examine_host(struct setup *s)
+enum ctl_exit setup_examine_host(struct setup *s)
 {
         const struct conf *conf = s->c->conf;
         const char *log = host_print(s->host, "%s/raft", conf->node.data_dir);
         _cleanup_(machine_done) struct machine m = { .conf = conf };
 
-        if (file_exists(log) || setup_has_certificate(conf))
+        if (!s->added && (file_exists(log) || setup_has_certificate(conf)))
                 return ctl_fail(s->c, CTL_REFUSED,
                                 "%s is left from an earlier cluster; move it away first",
                                 conf->node.data_dir);
@@ -59,7 +60,7 @@ static enum ctl_exit examine_vip(struct setup *s)
         char mac[MACHINE_MAC_SIZE];
 
         /* By the time that another machine joins, a master may have it. */
-        if (service->n_vips == 0 || !setup_is_first(s))
+        if (!setup_is_first(s) || service->n_vips == 0)
                 return CTL_YES;
         if (member_address_is_here(&service->vips[0]->address))
                 return setup_object(s, "this machine has %s already; choose a free address",
@@ -71,8 +72,32 @@ static enum ctl_exit examine_vip(struct setup *s)
         return CTL_YES;
 }
 
-enum ctl_exit setup_examine_clock(struct setup *s, int64_t offset_ms)
+/* The other machine reads its clock at some time between our two readings. */
+enum ctl_exit setup_preview(struct host *h, const struct tls_invitation *invitation,
+                            const char *advice, struct setup_preview *ret)
 {
+        int64_t before_ms = (int64_t)(clock_wall() / USEC_PER_MSEC), theirs_ms, after_ms;
+        char problem[TLS_PROBLEM_SIZE];
+        json_t *answer = NULL;
+        int r = tls_preview(invitation, &answer, problem);
+
+        /* A new line mends only a token that was refused. */
+        if (r < 0)
+                return r == -EACCES || r == -EPERM
+                               ? ctl_fail(h->c, CTL_NO, "%s. %s", problem, advice)
+                               : ctl_fail(h->c, CTL_NO, "%s", problem);
+        after_ms = (int64_t)(clock_wall() / USEC_PER_MSEC);
+        theirs_ms = integer_at(host_keep(h, answer), "time_ms");
+        *ret = (struct setup_preview){ value_at(answer, "plan"),
+                                       theirs_ms < before_ms  ? before_ms - theirs_ms
+                                       : theirs_ms > after_ms ? after_ms - theirs_ms
+                                                              : 0 };
+        return CTL_YES;
+}
+
+enum ctl_exit setup_examine_clock(struct setup *s, const struct setup_preview *preview)
+{
+        const int64_t offset_ms = preview->offset_ms;
         const char *first = s->plan.first;
 
         if (imaxabs(offset_ms) > CLOCK_OFFSET_MAX_MSEC)
@@ -129,13 +154,13 @@ static size_t list_probes(const struct setup *s, const struct conf_member *m,
                           struct probe ret[static PORTS_MAX])
 {
         const struct conf_service *service = setup_service(s);
-        bool runs = streq(s->plan.first, m->name);
+        bool runs = s->is_newcomer || streq(s->plan.first, m->name);
         size_t n = 0;
 
         ret[n++] = (struct probe){ .member = m, .port = m->raft_port, .must_answer = runs };
         ret[n++] = (struct probe){ .member = m, .port = m->api_port, .must_answer = runs };
         ret[n++] = (struct probe){ .member = m, .port = m->gossip_port, .must_answer = runs };
-        if (!s->own.database || m->role != CONF_MEMBER)
+        if (!s->own.database || !conf_service_has_member(service, m->id))
                 return n;
         ret[n++] = (struct probe){ .member = m, .port = service->database->port };
         if (s->own.database->is_mariadb)
@@ -155,7 +180,8 @@ static enum ctl_exit examine_ports(struct setup *s)
         size_t n = 0;
 
         for (size_t i = 0; i < conf->cluster.n_members; i++)
-                if (conf->cluster.members[i]->id != conf->self)
+                if (conf->cluster.members[i]->id != conf->self &&
+                    config_find_member(s->plan.members, conf->cluster.members[i]->name))
                         n += list_probes(s, conf->cluster.members[i], probes + n);
         for (size_t i = 0; i < n; i++)
                 probe_begin(&probes[i]);
@@ -224,20 +250,33 @@ static enum ctl_exit examine_database(struct setup *s)
         return s->own.restarts ? get_consent(s, s->c->options.restart, "--restart", what) : CTL_YES;
 }
 
-enum ctl_exit setup_examine(struct setup *s)
+enum ctl_exit setup_examine_service(struct setup *s)
 {
-        CTL_TRY(setup_config_try(s->c, setup_configuration(s, SETUP_TRIAL)));
-        CTL_TRY(examine_host(s));
         CTL_TRY(examine_ports(s));
         CTL_TRY(examine_vip(s));
+        if (!s->own.database)
+                return CTL_YES;
+        CTL_TRY(setup_is_first(s) ? setup_choose_sslmode(s) : setup_check_certificate(s));
+        return examine_database(s);
+}
+
+enum ctl_exit setup_examine_unit(struct setup *s)
+{
         examine_time_service(s);
-        if (s->own.database) {
-                CTL_TRY(setup_is_first(s) ? setup_choose_sslmode(s) : setup_check_certificate(s));
-                CTL_TRY(examine_database(s));
-        }
         if (!s->c->options.dry_run && (sd_booted() <= 0 || !unit_is_loaded(DAEMON_UNIT)))
                 return ctl_fail(
                         s->c, CTL_REFUSED,
                         "this needs systemd, and failoverd's unit; see \"Setting up by hand\" in the manual");
-        return setup_config_try(s->c, setup_configuration(s, SETUP_REAL));
+        return CTL_YES;
+}
+
+enum ctl_exit setup_examine(struct setup *s)
+{
+        CTL_TRY(setup_try(s, s->c, SETUP_TRIAL));
+        CTL_TRY(setup_examine_host(s));
+        if (s->added)
+                CTL_TRY(setup_examine_cluster(s));
+        CTL_TRY(setup_examine_service(s));
+        CTL_TRY(setup_examine_unit(s));
+        return setup_try(s, s->c, SETUP_REAL);
 }

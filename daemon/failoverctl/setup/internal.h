@@ -3,6 +3,7 @@
 
 #include <limits.h>
 
+#include "daemon/failoverctl/procedure/procedure.h"
 #include "daemon/failoverctl/setup/setup.h"
 #include "daemon/tls/authority.h"
 
@@ -12,6 +13,8 @@
 /* Root acts on what it says, so it is beside the configuration, and not in the directory of the engine's user. */
 #define SETUP_STATE "setup.state"
 #define SETUP_TOKENS "setup.tokens" /* those that were printed, by member */
+/* Replication is left to the agents, or to the operator: the set-up makes neither certificates nor a password. */
+#define SETUP_SSLMODE_AUTO "auto"
 /* Until a standby has been cloned, strict would stop all commits of an existing database. */
 #define SETUP_NOT_STRICT_YET                                                                       \
         "replication = sync # the set-up makes this strict once two standbys stream"
@@ -48,6 +51,9 @@ struct setup {
         struct setup_plan plan;
         struct setup_own own;
         const struct setup_kind *kind; /* of the plan's database; NULL for an address alone */
+        const char *
+                added; /* the service that "failoverctl add" brings to a running cluster; or NULL */
+        bool is_newcomer; /* one of the services of an invited machine, whose configuration is given */
 
         /* What a joining machine sees at its end. */
         const char *missing; /* the members that are not up */
@@ -62,6 +68,17 @@ static inline bool setup_is_postgres(const struct setup *s)
 static inline bool setup_is_first(const struct setup *s)
 {
         return streq(s->plan.first, s->own.node);
+}
+
+static inline bool setup_certifies(const struct setup *s)
+{
+        return !streq(s->plan.sslmode, SETUP_SSLMODE_AUTO);
+}
+
+/* What follows "failoverctl" to repeat it. */
+static inline const char *setup_command(const struct setup *s)
+{
+        return s->added ? host_print(s->host, "add %s", s->added) : "setup";
 }
 
 /* Whether the database here, if there is one, is to be replaced by a clone. */
@@ -92,6 +109,7 @@ struct setup_kind {
         enum ctl_exit (*examine)(struct setup *s, bool *ret_restart);
         /* On the first machine, while the operator is there; it disturbs no client. May be NULL. */
         enum ctl_exit (*prepare)(struct setup *s);
+        bool (*needs_preparation)(struct setup *s); /* or that does nothing */
         /* Just before bootstrap or clone, and just after. The second may be NULL. */
         enum ctl_exit (*release)(struct setup *s);
         enum ctl_exit (*complete)(struct setup *s);
@@ -108,6 +126,8 @@ const struct setup_kind *setup_kind_find(const char *name);
 /* Sets @s->kind by the plan. Returns false if that names an unknown one. */
 bool setup_take_kind(struct setup *s);
 struct database *setup_find_databases(struct host *h);
+/* Without those that another service has here. */
+struct database *setup_find_free_databases(const struct setup *s);
 
 /* --- databases.c: what they have in common. */
 
@@ -173,14 +193,31 @@ enum setup_stage {
         SETUP_REAL,
 };
 
-const char *setup_configuration(const struct setup *s, enum setup_stage stage);
+/* The file that the set-up writes: the main one, or that of an added service. */
+struct config_file setup_configuration(const struct setup *s, enum setup_stage stage);
+/* Makes @c->conf what that would give. */
+enum ctl_exit setup_try(const struct setup *s, struct ctl *c, enum setup_stage stage);
+const char *setup_passfile(const struct setup *s);
+/* The cluster's members, by its @status. An observer counts as a witness. */
+struct config_member *setup_members_of(struct host *h, const json_t *status);
 
 /* --- examine.c */
 
+struct setup_preview {
+        const json_t *plan;
+        int64_t offset_ms; /* how far our clock is ahead of the other machine's, at least */
+};
+
 /* Tests this machine, and its way to the others. Changes nothing, and gets the operator's consent. */
 enum ctl_exit setup_examine(struct setup *s);
-/* @offset_ms: how far our clock is ahead of the first machine's, at least. */
-enum ctl_exit setup_examine_clock(struct setup *s, int64_t offset_ms);
+/* Its parts, for a machine with several services. They go by @s->c->conf. */
+enum ctl_exit setup_examine_host(struct setup *s);
+enum ctl_exit setup_examine_service(struct setup *s);
+enum ctl_exit setup_examine_unit(struct setup *s);
+/* Fetches what @invitation has to say, and leaves it open. @advice says where to get a new line. */
+enum ctl_exit setup_preview(struct host *h, const struct tls_invitation *invitation,
+                            const char *advice, struct setup_preview *ret);
+enum ctl_exit setup_examine_clock(struct setup *s, const struct setup_preview *preview);
 
 /* --- notes.c */
 
@@ -193,24 +230,85 @@ enum ctl_exit setup_object(const struct setup *s, const char *format, ...)
 
 /* --- state.c */
 
-extern const struct field setup_plan_fields[];
+extern const struct field setup_plan_fields[], setup_own_fields[], setup_member_fields[];
 
 /* Nothing is known yet. */
 struct setup setup_empty(struct host *h);
+const char *setup_state_path(const struct setup *s);
 /* Returns false if no set-up has begun here. */
 bool setup_load(struct setup *s);
 enum ctl_exit setup_save(const struct setup *s);
 /* Sets a flag of @s->own, and saves. */
 enum ctl_exit setup_mark(struct setup *s, bool *mark);
+/* Renews the run's status. */
+bool setup_has_quorum(struct run *r);
 /* Runs failoverctl with these @words, and the service after the first. Notes its complaint as the failure. */
 enum ctl_exit setup_order(struct setup *s, const char *const *words);
 /* Takes back a set-up that has not touched the database. */
 enum ctl_exit setup_discard(struct setup *s);
 
+void setup_remove_database_files(const struct setup *s);
+/* Stops failoverd, and removes its log and its certificate. */
+enum ctl_exit setup_forget_cluster(struct host *h);
+
+/* --- addition.c: a further service of a running cluster. */
+
+/* Fills in the cluster and its members, on the machine that has the database. */
+enum ctl_exit setup_take_cluster(struct setup *s);
+/* Whether failoverd can be restarted here. */
+enum ctl_exit setup_examine_cluster(struct setup *s);
+/* Puts the plan into the store, and sets the token of each other member in @tokens. */
+enum ctl_exit setup_publish_addition(struct setup *s, json_t *tokens);
+/* Gets the plan for which @token vouches. */
+enum ctl_exit setup_fetch_addition(struct setup *s, const char *token);
+/* The step that restarts failoverd, on one node at a time. */
+enum step_state setup_look_at_restart(struct run *r);
+enum ctl_exit setup_restart(struct run *r);
+
+/* --- welcome.c, newcomer.c, sealing.c: a further member. */
+
+struct welcome_service {
+        struct welcome_service *next;
+        struct setup_plan plan;
+        struct setup_own own; /* filled in by the new machine */
+        bool is_plain; /* the set-up does not know such a server, so it is only cloned */
+};
+
+/* What an invited machine is told. It has secrets, so it is sealed until it arrives. */
+struct welcome {
+        const char *inviter;
+        int64_t version; /* of the configuration */
+        const char *membership; /* the token for "failoverd --join" */
+        struct config_member *members; /* those that are up, and the new one */
+        struct config_file *configuration; /* the main file comes first */
+        struct config_file *secrets; /* and other files that the databases' blocks name */
+        struct welcome_service *services; /* those with a database that it will run */
+};
+
+extern const struct field welcome_fields[];
+
+/* A token of the set-up, a slash, and the key of the welcome. */
+bool welcome_token_parse(const char *token, struct tls_invitation *ret,
+                         char ret_key[static TLS_SECRET_SIZE]);
+/* Encrypts and authenticates @plain. */
+const char *setup_seal(struct host *h, const json_t *plain, const char key[static TLS_SECRET_SIZE]);
+/* NULL unless it was sealed with @key. */
+json_t *setup_unseal(struct host *h, const json_t *sealed, const char key[static TLS_SECRET_SIZE]);
+/* Whether "failoverctl setup" is about an invitation: by its @token, which may be NULL, or else by what has begun here. */
+bool setup_is_invited(const struct ctl *c, const char *token);
+enum ctl_exit setup_arrive(struct host *h, const char *token);
+
 /* --- steps.c */
 
-struct procedure;
-extern const struct procedure setup_first, setup_joining;
+extern const struct procedure setup_first, setup_joining, addition_first, addition_joining;
+
+/* Carries @p out for @service. With -o json, it prints only a failure. */
+enum ctl_exit setup_run_procedure(struct ctl *c, const struct procedure *p, const char *service,
+                                  void *userdata);
+void setup_show_steps(struct ctl *c, const struct procedure *p, void *userdata);
+/* Whether the database here is a copy of the master's, or streams from it. @service is from the status. */
+enum step_state setup_look_for_copy(struct run *r, const json_t *service);
+enum step_state setup_look_for_stream(struct run *r, const json_t *service);
 
 /* Lets the machines that wait for the first one know its failure, or that it tries again. */
 void setup_tell_others(struct setup *s);

@@ -58,6 +58,23 @@ size_t setup_count_candidates(const struct setup_plan *plan)
         return n;
 }
 
+struct config_member *setup_members_of(struct host *h, const json_t *status)
+{
+        struct config_member *list = NULL;
+        const json_t *listed;
+        size_t i;
+
+        json_array_foreach(value_at(status, "members"), i, listed) {
+                struct config_member *m = host_alloc(h, sizeof(*m));
+
+                *m = (struct config_member){ .name = host_text(h, text_at(listed, "name")),
+                                             .address = host_text(h, text_at(listed, "address")),
+                                             .witness = !is_at(listed, "role", "member") };
+                LL_APPEND(list, m);
+        }
+        return list;
+}
+
 bool setup_wants_strict(const struct setup_plan *plan)
 {
         return plan->database && setup_count_candidates(plan) >= 3;
@@ -72,22 +89,30 @@ static void put_cluster(const struct setup *s, struct setup_text *t)
         setup_text_line(t, "}");
 }
 
+/* Each service has its own password. */
+const char *setup_passfile(const struct setup *s)
+{
+        return host_print(s->host, "%s%s%s", setup_path(s->c, s->kind->passfile).s,
+                          s->added ? "." : "", s->added ? s->added : "");
+}
+
 static void put_database(const struct setup *s, enum setup_stage stage, struct setup_text *t)
 {
         const struct database *db = s->own.database ? s->own.database : s->plan.database;
         const struct setup_kind *kind = s->kind;
+        bool has_secrets = stage != SETUP_TRIAL && setup_certifies(s);
 
         setup_text_line(t, "%s {", kind->name);
         setup_text_option(t, "data_dir", db->data_dir);
         kind->describe(s->host, db, t);
-        if (stage != SETUP_TRIAL) {
+        if (has_secrets) {
                 setup_text_line(
                         t, "# How a standby logs in to the master, and how it knows that server.");
-                setup_text_option(t, "passfile", setup_path(s->c, kind->passfile).s);
+                setup_text_option(t, "passfile", setup_passfile(s));
                 setup_text_line(t, "sslmode = %s", s->plan.sslmode);
         }
         /* PostgreSQL would verify against that file even with "require". */
-        if (stage != SETUP_TRIAL && !streq(s->plan.sslmode, "require"))
+        if (has_secrets && !streq(s->plan.sslmode, "require"))
                 setup_text_option(t, "sslrootcert",
                                   setup_tls_path(kind, s->plan.service, SETUP_AUTHORITIES).s);
         setup_text_line(t, "}");
@@ -104,22 +129,35 @@ static void put_replication(const struct setup *s, struct setup_text *t)
         setup_text_line(t, "%s", setup_is_first(s) ? SETUP_NOT_STRICT_YET : "replication = strict");
 }
 
-const char *setup_configuration(const struct setup *s, enum setup_stage stage)
+static void put_node(const struct setup *s, struct setup_text *t)
+{
+        setup_text_line(t, "# failoverd.conf.sample explains all options.\n");
+        setup_text_line(t, "# This machine's name among the members.");
+        setup_text_line(t, "node \"%s\" { }\n", s->own.node);
+        setup_text_line(
+                t,
+                "# Members and clients use certificates from the cluster's own CA. Gossip makes its own key.");
+        setup_text_line(t, "tls { }\n");
+        put_cluster(s, t);
+}
+
+struct config_file setup_configuration(const struct setup *s, enum setup_stage stage)
 {
         _cleanup_(setup_text_done) struct setup_text t = { 0 };
+        const char *path = s->added ? host_print(s->host, "%s/%s.conf",
+                                                 setup_path(s->c, "conf.d").s, s->added)
+                                    : s->c->options.config;
 
         setup_text_line(
                 &t,
-                "# Written by \"failoverctl setup\". It is yours now: after a change, run \"failoverctl reload\".");
-        setup_text_line(&t, "# failoverd.conf.sample explains all options.\n");
-        setup_text_line(&t, "# This machine's name among the members.");
-        setup_text_line(&t, "node \"%s\" { }\n", s->own.node);
-        setup_text_line(
-                &t,
-                "# Members and clients use certificates from the cluster's own CA. Gossip makes its own key.");
-        setup_text_line(&t, "tls { }\n");
-        put_cluster(s, &t);
+                "# Written by \"failoverctl %s\". It is yours now: after a change, run \"failoverctl reload\".",
+                setup_command(s));
+        if (!s->added)
+                put_node(s, &t);
         setup_text_line(&t, "\nservice \"%s\" {", s->plan.service);
+        /* This text is then only for the agent's tests, and may have just two members. */
+        if (s->is_newcomer)
+                setup_text_line(&t, "mode = manual");
         if (s->kind) {
                 put_replication(s, &t);
                 put_database(s, stage, &t);
@@ -129,5 +167,13 @@ const char *setup_configuration(const struct setup *s, enum setup_stage stage)
                 setup_text_line(&t, "vip { address = \"%s\" }", s->plan.vip);
         }
         setup_text_line(&t, "}");
-        return host_print(s->host, "%s", setup_text_get(&t));
+        return (struct config_file){ NULL, path, host_print(s->host, "%s", setup_text_get(&t)), "",
+                                     0644 };
+}
+
+enum ctl_exit setup_try(const struct setup *s, struct ctl *c, enum setup_stage stage)
+{
+        const struct config_file file = setup_configuration(s, stage);
+
+        return config_try_file(c, &file);
 }

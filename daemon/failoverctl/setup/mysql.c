@@ -38,8 +38,14 @@ static bool replicates_from_first(const struct setup *s, const struct database *
 static enum ctl_exit match(struct setup *s, struct database *found)
 {
         const struct database *first = s->plan.database;
-        struct database *here = DATABASE_FIND(found, kind, "mysql");
+        struct database *here = mysql_read(s->host, first->config_file);
 
+        (void)found; /* a server that does not run is not among them */
+        if (!here && first->config_file[0])
+                return ctl_fail(
+                        s->c, CTL_REFUSED,
+                        "the server needs its own option file here, as on %s: create %s as root",
+                        s->plan.first, first->config_file);
         if (!here || !streq(here->title, first->title))
                 return ctl_fail(s->c, CTL_REFUSED, "this machine has %s, but needs %s like %s",
                                 here ? here->title : "no such server", first->title, s->plan.first);
@@ -51,6 +57,18 @@ static enum ctl_exit match(struct setup *s, struct database *found)
 
 /* --- The configuration */
 
+/* A server with its own option file may run beside the usual one, so its further ports follow from its own. */
+static bool is_further(const struct database *db)
+{
+        return db->config_file[0] && db->port != MYSQL_USUAL_PORT;
+}
+
+/* 33072 and 33074 for 3307. */
+static int64_t further_port(const struct database *db, int64_t digit)
+{
+        return db->port * 10 + 9 <= UINT16_MAX ? db->port * 10 + digit : db->port - digit;
+}
+
 static void describe(struct host *h, const struct database *db, struct setup_text *t)
 {
         (void)h;
@@ -61,12 +79,16 @@ static void describe(struct host *h, const struct database *db, struct setup_tex
         if (!streq(db->socket, distribution_find("")->mysql_socket))
                 setup_text_option(t, "socket", db->socket);
         setup_text_option(t, "config_file", db->config_file);
+        if (db->is_mariadb && is_further(db))
+                setup_text_line(t, "copy_port = %" PRId64, further_port(db, 4));
 }
 
 /* --- The option file */
 
-static const char *main_option_file(void)
+static const char *main_option_file(const struct setup *s)
 {
+        if (s->own.database->config_file[0])
+                return s->own.database->config_file;
         return file_exists("/etc/mysql/my.cnf") ? "/etc/mysql/my.cnf" : "/etc/my.cnf";
 }
 
@@ -77,6 +99,15 @@ static const char *option_path(const struct setup *s, const char *name)
         return host_print(s->host, "%s%s",
                           s->own.database->is_mariadb ? d->mariadb_options : d->mysql_options,
                           name);
+}
+
+/* That of a further server has a name that no "!includedir" takes. */
+static const char *own_options(const struct setup *s)
+{
+        const char *config_file = s->own.database->config_file;
+
+        return config_file[0] ? host_print(s->host, "%s-failoverd", config_file)
+                              : option_path(s, OPTION_FILE);
 }
 
 /* Under a new name for its binary log, MariaDB would forget its GTIDs. */
@@ -94,23 +125,28 @@ static void put_options(const struct setup *s, struct setup_text *t)
         for (const char *end; (end = strchr(line, '\n')); line = end + 1)
                 if (!keeps_own(s, line))
                         setup_text_line(t, "%.*s", (int)(end - line), line);
+        if (is_further(s->own.database))
+                setup_text_line(t, "\n# The usual server has that port.\n%s = %" PRId64,
+                                s->own.database->is_mariadb ? "extra_port" : "admin_port",
+                                further_port(s->own.database, 2));
         /* A database that is in use goes on listening where it did. Its agent adds the addresses that failoverd needs. */
         if (!s->plan.database->has_data)
                 setup_text_line(t, "\nbind_address = *");
 }
 
-/* The my.cnf of Oracle's RPM includes no folder. */
+/* The my.cnf of Oracle's RPM includes no folder, and neither need that of a further server. */
 static enum ctl_exit include_options(struct setup *s, const char *path)
 {
         _cleanup_(freep) char *before = NULL;
         const char *after;
 
-        if (file_read(main_option_file(), &before) == 0 &&
-            (strstr(before, "!includedir") || strstr(before, path)))
+        if (file_read(main_option_file(s), &before) == 0 &&
+            ((!s->own.database->config_file[0] && strstr(before, "!includedir")) ||
+             strstr(before, path)))
                 return CTL_YES;
         after = host_print(s->host, "%s\n!include %s\n", before ? before : "", path);
-        if (file_write(main_option_file(), after, 0644) < 0)
-                return ctl_fail(s->c, CTL_NO, "cannot write %s", main_option_file());
+        if (file_write(main_option_file(s), after, 0644) < 0)
+                return ctl_fail(s->c, CTL_NO, "cannot write %s", main_option_file(s));
         return CTL_YES;
 }
 
@@ -119,7 +155,7 @@ static void put_tls(const struct setup *s, struct setup_text *t)
 {
         const struct conf_path certificate = setup_tls_in_use(s, SETUP_CERTIFICATE);
 
-        if (streq(s->own.database->certificate, certificate.s))
+        if (!setup_certifies(s) || streq(s->own.database->certificate, certificate.s))
                 return;
         setup_text_line(t, "\n# For clients and standbys that use TLS.");
         setup_text_line(t, "ssl_cert = %s", certificate.s);
@@ -132,7 +168,7 @@ static void put_tls(const struct setup *s, struct setup_text *t)
 static enum ctl_exit write_options(struct setup *s)
 {
         _cleanup_(setup_text_done) struct setup_text t = { 0 };
-        const char *path = option_path(s, OPTION_FILE);
+        const char *path = own_options(s);
 
         setup_text_line(&t,
                         "# The settings that failoverd needs. Written by \"failoverctl setup\".");
@@ -152,7 +188,7 @@ static enum ctl_exit try_options(struct setup *s)
         enum ctl_exit exit_status;
         bool ignored;
 
-        setup_text_line(&t, "!include %s", main_option_file());
+        setup_text_line(&t, "!include %s", main_option_file(s));
         put_options(s, &t);
         CTL_TRY(host_write_file(s->c, &(struct host_file){ path, setup_text_get(&t), NULL, 0644 }));
         exit_status = setup_preflight(s, path, &ignored);
@@ -202,7 +238,7 @@ static enum ctl_exit examine_first(struct setup *s)
 static enum ctl_exit examine(struct setup *s, bool *ret_restart)
 {
         const struct database *db = s->own.database;
-        const char *path = option_path(s, OPTION_FILE);
+        const char *path = own_options(s);
 
         if (db->has_own_files)
                 CTL_TRY(setup_object(
@@ -211,6 +247,11 @@ static enum ctl_exit examine(struct setup *s, bool *ret_restart)
         if (file_exists(path))
                 return ctl_fail(s->c, CTL_REFUSED,
                                 "%s exists, and is never replaced; move it away first", path);
+        if (db->config_file[0] && db->is_running && !db->unit[0])
+                return ctl_fail(
+                        s->c, CTL_REFUSED,
+                        "no unit of systemd has the server of %s as its main process, so it cannot be taken over; %s",
+                        db->config_file, setup_is_first(s) ? "start it by one" : "stop it");
         if (setup_is_first(s))
                 CTL_TRY(examine_first(s));
         *ret_restart = db->is_running && !setup_clones(s);
@@ -218,12 +259,17 @@ static enum ctl_exit examine(struct setup *s, bool *ret_restart)
         return db->has_data && setup_clones(s) ? CTL_YES : try_options(s);
 }
 
+static bool needs_preparation(struct setup *s)
+{
+        return s->own.database->exists && !has_all_privileges(s);
+}
+
 static enum ctl_exit prepare(struct setup *s)
 {
         _cleanup_(freep) char *self = realpath("/proc/self/exe", NULL);
         const char *statements;
 
-        if (!s->own.database->exists || has_all_privileges(s))
+        if (!needs_preparation(s))
                 return CTL_YES;
         statements = HOST_RUN(s->host, NULL, self, "-c", s->c->options.config, "grants",
                               s->plan.service);
@@ -242,16 +288,18 @@ static enum ctl_exit release(struct setup *s)
 {
         static const char *const mariadbs[] = { "mariadb.socket", "mariadb.service", NULL };
         static const char *const mysqls[] = { "mysql.service", "mysqld.service", NULL };
-        bool is_mariadb = s->own.database->is_mariadb;
+        const struct database *db = s->own.database;
+        const char *const own[] = { db->unit[0] ? db->unit : NULL, NULL };
+        const char *const *units = db->config_file[0] ? own : db->is_mariadb ? mariadbs : mysqls;
 
         CTL_TRY(write_options(s));
-        for (const char *const *unit = is_mariadb ? mariadbs : mysqls; *unit; unit++) {
+        for (const char *const *unit = units; *unit; unit++) {
                 if (!unit_is_loaded(*unit))
                         continue;
                 if (!unit_stop(*unit))
                         return ctl_fail(s->c, CTL_NO, "%s does not stop", *unit);
                 CTL_TRY(unit_control(s->host, "disable", *unit));
-                if (!is_mariadb)
+                if (units == mysqls)
                         CTL_TRY(unit_control(s->host, "mask", *unit));
         }
         return CTL_YES;
@@ -275,6 +323,7 @@ const struct setup_kind setup_mysql = {
         .match = match,
         .describe = describe,
         .examine = examine,
+        .needs_preparation = needs_preparation,
         .prepare = prepare,
         .release = release,
         .reload_tls = reload_tls,

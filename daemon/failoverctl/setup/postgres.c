@@ -156,7 +156,8 @@ static enum ctl_exit ask(struct setup *s, const char *sql, const char **ret)
 
 static enum ctl_exit admit_clients(struct setup *s)
 {
-        const char *rule = host_print(s->host, "hostssl all all %s scram-sha-256", s->plan.clients),
+        const char *rule = host_print(s->host, "%s all all %s scram-sha-256",
+                                      setup_certifies(s) ? "hostssl" : "host", s->plan.clients),
                    *path;
 
         if (!s->plan.clients[0])
@@ -186,6 +187,8 @@ static enum ctl_exit complete(struct setup *s)
         const char *said;
 
         CTL_TRY(admit_clients(s));
+        if (!setup_certifies(s))
+                return ask(s, "SELECT pg_reload_conf()", &said);
         CTL_TRY(ask(s, sql, &said));
         for (unsigned i = 0; i < QUERIES_MAX; i++, ctl_pause(100 * USEC_PER_MSEC)) {
                 const char *answer;

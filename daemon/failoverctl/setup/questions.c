@@ -81,10 +81,15 @@ static enum ctl_exit take_database(struct setup *s, const char *answer)
 
         if (strcmp(answer, "none") == 0)
                 return CTL_YES;
-        found = setup_find_databases(s->host);
+        found = setup_find_free_databases(s);
         db = DATABASE_FIND(found, data_dir, answer);
         if (!db && real)
                 db = DATABASE_FIND(found, data_dir, real);
+        if (!db && s->added)
+                return ctl_fail(
+                        s->c, CTL_USAGE,
+                        "found no database with the data directory \"%s\" that is not guarded yet; start its server",
+                        answer);
         if (!db)
                 return ctl_fail(
                         s->c, CTL_USAGE,
@@ -98,7 +103,7 @@ static enum ctl_exit take_database(struct setup *s, const char *answer)
 static enum ctl_exit ask_database(struct setup *s)
 {
         const char *given = s->c->options.database;
-        const struct database *found = given ? NULL : setup_find_databases(s->host);
+        const struct database *found = given ? NULL : setup_find_free_databases(s);
 
         for (const struct database *db = found; db; db = db->next)
                 setup_note(s, true, "found %s in %s, port %" PRId64 ", %s", db->title, db->data_dir,
@@ -118,7 +123,9 @@ static enum ctl_exit ask_database(struct setup *s)
         return ask(
                 s,
                 &(struct question){
-                        "Found neither PostgreSQL, MariaDB nor MySQL. Install one first, or is \"none\" right, for an address alone?",
+                        s->added
+                                ? "Found no database that is not guarded yet. Create one first, or is \"none\" right, for an address alone?"
+                                : "Found neither PostgreSQL, MariaDB nor MySQL. Install one first, or is \"none\" right, for an address alone?",
                         "--database none", NULL, NULL, take_database },
                 NULL);
 }
@@ -352,7 +359,7 @@ enum ctl_exit setup_ask(struct setup *s)
 
         CTL_TRY(take_name(s, "cluster", o->cluster ? o->cluster : "prod", &s->plan.cluster));
         CTL_TRY(ask_database(s));
-        CTL_TRY(ask_machines(s));
+        CTL_TRY(s->added ? setup_take_cluster(s) : ask_machines(s));
         none = s->kind ? "none" : NULL;
         CTL_TRY(ask(s,
                     &(struct question){ "Which free address will follow the master?",
@@ -361,7 +368,7 @@ enum ctl_exit setup_ask(struct setup *s)
         CTL_TRY(ask(s,
                     &(struct question){ "What is the service called?", "--service NAME", "main",
                                         "main", take_service },
-                    o->service));
+                    s->added ? s->added : o->service));
         /* A database with data has its rules for clients. */
         if (o->clients || (setup_is_postgres(s) && !s->plan.database->has_data))
                 CTL_TRY(ask(

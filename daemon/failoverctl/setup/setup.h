@@ -2,6 +2,9 @@
  * "failoverctl setup" asks (questions.c), tests the machine (examine.c), and only then changes it, by the two tables
  * at the top of steps.c. begin() in command.c shows that order.
  *
+ * "failoverctl add" runs the same tables for a further service of a cluster; addition.c has what differs. A machine that
+ * "failoverctl member invite" has invited gets a welcome (welcome.c), and runs the table in newcomer.c.
+ *
  * This header has what a handover from Patroni needs too: a member's certificate, and the password for replication.
  * All need root, and each can be repeated. Those that return an enum ctl_exit have complained if it is not CTL_YES.
  */
@@ -27,3 +30,20 @@ enum ctl_exit setup_enrol(struct ctl *c, const struct tls_invitation *invitation
  * node gets with its certificate: so all have the same one, and it never travels.
  */
 enum ctl_exit setup_write_password(struct ctl *c, const struct conf_service *service);
+
+/* --- welcome.c: what a running cluster tells a new machine. */
+
+struct setup_guest {
+        const char *name;
+        const char *role;
+        const char *membership; /* the token for "failoverd --join", once it is a member */
+};
+
+/* Whether this machine can invite @guest. It changes nothing. */
+enum ctl_exit setup_may_welcome(struct host *h, const struct setup_guest *guest);
+/* Whether the masters will let a member at a new address replicate, after setup_admit(). */
+enum ctl_exit setup_may_admit(struct host *h);
+/* Creates the accounts that MariaDB and MySQL need for the present members, where their agent may not. */
+enum ctl_exit setup_admit(struct host *h);
+/* Prints the line for root on the new machine. One that was printed before stays good. */
+enum ctl_exit setup_welcome(struct host *h, const struct setup_guest *guest);

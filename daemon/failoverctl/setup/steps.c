@@ -1,5 +1,5 @@
 /*
- * The two procedures: that of the first machine, and that of each other one.
+ * The two tables: that of the first machine, and that of each other one. They serve a new cluster, and a further service.
  *
  * The first machine has no quorum until others have joined, and nobody should need two terminals. So its command ends
  * once it has invited them, and a unit carries out the rest of the same table. Its database is touched only after a
@@ -7,7 +7,6 @@
  * they wait in vain.
  */
 #include "daemon/failoverctl/machine/disown.h"
-#include "daemon/failoverctl/procedure/procedure.h"
 #include "daemon/failoverctl/setup/internal.h"
 #include "daemon/problems/problems.h"
 #include "daemon/tls/invitation.h"
@@ -38,7 +37,7 @@ typedef enum ctl_exit step_act(struct run *r);
 
 static step_applies lacks_configuration, lacks_certificate, prepares_database, needs_accounts,
         is_in_front, has_database, adopts, restarts, creates, needs_completion, wants_strict,
-        is_unreleased, moves_data, clones;
+        is_unreleased, moves_data, clones, founds, adds, writes_secrets;
 static step_look look_at_front, look_for_quorum, look_for_second_database, look_for_master,
         look_for_standbys, look_for_cluster, look_at_first, look_for_copy, look_for_stream,
         look_for_protection;
@@ -48,18 +47,20 @@ static step_act write_configuration, found, write_secrets, make_accounts, start,
 
 static const char *ask_stage(struct run *r, const char *node);
 
+#define RESTART "restart failoverd, which the running services do not notice"
 #define TAKEN_OVER "failoverd has taken the database over"
 
 /* clang-format off */
 static const struct step first_steps[] = {
         { "configure", "write the configuration", .applies = lacks_configuration, .act = write_configuration },
         { "found",     "create the cluster's CA, and this member's certificate", .applies = lacks_certificate, .act = found },
-        { "secrets",   "write the password and the certificates for replication", .applies = prepares_database, .act = write_secrets },
+        { "secrets",   "write the password and the certificates for replication", .applies = writes_secrets, .act = write_secrets },
         { "accounts",  "create failoverd's accounts in the database, if it lacks them", .applies = needs_accounts, .act = make_accounts },
-        { "start",     "start failoverd, which leaves the database alone for now", .act = start },
+        { "start",     "start failoverd, which leaves the database alone for now", .applies = founds, .act = start },
+        { "reopen",    RESTART, .applies = adds, .look = setup_look_at_restart, .act = start, .limit = MINUTES(5) },
         { "invite",    "print a line for each other machine, and do the rest in the background", .applies = is_in_front, .look = look_at_front },
         { "quorum",    "wait for a quorum", .look = look_for_quorum, .limit = JOINING_MAX, IDLE },
-        { "auth",      "add a token for monitoring", .act = add_token },
+        { "auth",      "add a token for monitoring", .applies = founds, .act = add_token },
         { "second",    "wait for a second node that can be the master", .look = look_for_second_database, .limit = JOINING_MAX, IDLE },
         { "bind",      NULL, .act = bind_service, .binds = "other machines rely on it" },
         { "announce",  NULL, .applies = has_database, .act = ask_others_to_wait },
@@ -78,11 +79,12 @@ static const struct step first_steps[] = {
 static const struct step joining_steps[] = {
         { "configure", "write the configuration", .applies = lacks_configuration, .act = write_configuration },
         { "enrol",     "get this member's certificate, which uses the token up", .applies = lacks_certificate, .act = enrol },
-        { "secrets",   "write the password and the certificates for replication", .applies = is_unreleased, .act = write_secrets },
+        { "secrets",   "write the password and the certificates for replication", .applies = writes_secrets, .act = write_secrets },
         { "release",   "take the database server over from its unit", .applies = is_unreleased, .act = release, .binds = TAKEN_OVER },
         { "move",      "move its data away", .applies = moves_data, .act = move_data },
-        { "start",     "start failoverd", .act = start },
-        { "cluster",   "join the cluster", .look = look_for_cluster, .limit = MINUTES(30), IDLE },
+        { "start",     "start failoverd", .applies = founds, .act = start },
+        { "reopen",    RESTART, .applies = adds, .look = setup_look_at_restart, .act = start, .limit = MINUTES(5) },
+        { "cluster",   "join the cluster", .applies = founds, .look = look_for_cluster, .limit = MINUTES(30), IDLE },
         { "first",     "wait until the first machine has taken its database over", .applies = has_database,
           .look = look_at_first, .limit = MINUTES(60) },
         { "clone",     "replace the database here with a clone of the master's", .applies = clones,
@@ -101,6 +103,38 @@ const struct procedure setup_joining = { .name = "setup-join",
                                          STEPS(joining_steps),
                                          .record = RECORD_IN_FILE,
                                          .ask_stage = ask_stage };
+const struct procedure addition_first = {
+        .name = "add", .command = "add {service}", STEPS(first_steps), .record = RECORD_IN_FILE
+};
+const struct procedure addition_joining = { .name = "add-join",
+                                            .command = "add {service}",
+                                            STEPS(joining_steps),
+                                            .record = RECORD_IN_FILE,
+                                            .ask_stage = ask_stage };
+
+/* Procedures, and the agents' jobs, take the service from the first argument. */
+enum ctl_exit setup_run_procedure(struct ctl *c, const struct procedure *p, const char *service,
+                                  void *userdata)
+{
+        struct procedure own = *p;
+
+        own.tell_end = c->options.json ? run_tell_failure
+                                       : NULL; /* the command prints its own object */
+        c->options.arguments[0] = service;
+        c->options.n_arguments = 1;
+        return procedure_run(c, &own, userdata);
+}
+
+void setup_show_steps(struct ctl *c, const struct procedure *p, void *userdata)
+{
+        const struct run r = { .c = c, .userdata = userdata };
+        unsigned n = 0;
+
+        for (const struct step *step = p->steps; step < p->steps + p->n_steps; step++)
+                if (step->text && (!step->applies || step->applies(&r)))
+                        printf("%u. %s\n", ++n, step->text);
+        putchar('\n');
+}
 
 static struct setup *setup_of(const struct run *r)
 {
@@ -111,7 +145,17 @@ static struct setup *setup_of(const struct run *r)
 
 static bool lacks_configuration(const struct run *r)
 {
-        return !file_exists(r->c->options.config);
+        return !file_exists(setup_configuration(setup_of(r), SETUP_REAL).path);
+}
+
+static bool adds(const struct run *r)
+{
+        return setup_of(r)->added;
+}
+
+static bool founds(const struct run *r)
+{
+        return !adds(r);
 }
 
 static bool has_database(const struct run *r)
@@ -161,13 +205,19 @@ static bool wants_strict(const struct run *r)
 
 static bool lacks_certificate(const struct run *r)
 {
-        return !setup_has_certificate(r->c->conf);
+        return founds(r) && !setup_has_certificate(r->c->conf);
 }
 
 /* Once failoverd has started here, the server and the data directory are the service's. */
 static bool is_unreleased(const struct run *r)
 {
         return has_database(r) && !setup_of(r)->own.is_released;
+}
+
+static bool writes_secrets(const struct run *r)
+{
+        return setup_certifies(setup_of(r)) &&
+               (setup_is_first(setup_of(r)) ? prepares_database(r) : is_unreleased(r));
 }
 
 static bool moves_data(const struct run *r)
@@ -185,8 +235,10 @@ static bool clones(const struct run *r)
 /* The first change. Once the state is saved, a repeated command goes on without questions and tests. */
 static enum ctl_exit write_configuration(struct run *r)
 {
+        const struct config_file file = setup_configuration(setup_of(r), SETUP_REAL);
+
         CTL_TRY(setup_save(setup_of(r)));
-        return setup_config_install(r->c, setup_configuration(setup_of(r), SETUP_REAL));
+        return config_install_file(r->c, &file);
 }
 
 static enum ctl_exit found(struct run *r)
@@ -232,7 +284,7 @@ static enum ctl_exit start(struct run *r)
 {
         if (!setup_is_first(setup_of(r)))
                 CTL_TRY(setup_mark(setup_of(r), &setup_of(r)->own.is_released));
-        return unit_start_daemon(r->c);
+        return adds(r) ? setup_restart(r) : unit_start_daemon(r->c);
 }
 
 static enum ctl_exit complete(struct run *r)
@@ -244,13 +296,16 @@ static enum ctl_exit complete(struct run *r)
 
 static bool has_quorum(struct run *r)
 {
-        return run_fetch(r) && has_value(r->status, "raft.leader") &&
-               bool_at(r->status, "raft.current");
+        return setup_has_quorum(r) && r->service;
 }
 
+/* A node of a running cluster counts once it reports on the new service. */
 static bool is_up(const struct run *r, const char *name)
 {
-        return bool_at(find_by(value_at(r->status, "members"), "name", name), "up");
+        const json_t *node = ctl_node_in(r->service, name);
+
+        return bool_at(find_by(value_at(r->status, "members"), "name", name), "up") &&
+               (founds(r) || !node || bool_at(node, "known"));
 }
 
 /* Returns how many other members are up, and names the rest in @ret_missing. */
@@ -328,12 +383,19 @@ static enum ctl_exit bind_service(struct run *r)
         return setup_mark(setup_of(r), &setup_of(r)->own.is_bound);
 }
 
+static const char *key_url(const struct setup *s)
+{
+        return s->added ? host_print(s->host, KEY_URL "-%s", s->added) : KEY_URL;
+}
+
 /* NULL removes the key. */
-static enum ctl_exit tell_others(struct ctl *c, const char *text)
+static enum ctl_exit tell_others(const struct setup *s, const char *text)
 {
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-        char url[CTL_URL_SIZE] = KEY_URL;
+        struct ctl *c = s->c;
+        char url[CTL_URL_SIZE];
 
+        words_print(url, sizeof(url), "%s", key_url(s));
         if (text)
                 ctl_url_add(url, "value", text);
         ctl_ask(c, &(struct ctl_question){ .method = text ? CTL_PUT : CTL_DELETE, .path = url },
@@ -346,20 +408,19 @@ void setup_tell_others(struct setup *s)
         const char *text = host_print(s->host, STAGE_FAILED "%s", s->own.failure);
 
         if (s->own.database && !s->own.is_open)
-                (void)tell_others(s->c,
-                                  s->own.failure[0]
-                                          ? text
-                                          : STAGE_WORKING); /* or they wait until their limit */
+                (void)tell_others(s, s->own.failure[0]
+                                             ? text
+                                             : STAGE_WORKING); /* or they wait until their limit */
 }
 
 static enum ctl_exit ask_others_to_wait(struct run *r)
 {
-        return tell_others(r->c, STAGE_WORKING);
+        return tell_others(setup_of(r), STAGE_WORKING);
 }
 
 static enum ctl_exit let_others_clone(struct run *r)
 {
-        CTL_TRY(tell_others(r->c, NULL));
+        CTL_TRY(tell_others(setup_of(r), NULL));
         return setup_mark(setup_of(r), &setup_of(r)->own.is_open);
 }
 
@@ -382,12 +443,17 @@ static enum step_state look_for_master(struct run *r)
 /* Nobody watches, so a server that was taken from its unit in vain must not stay down. */
 static void give_back(struct run *r)
 {
+        const struct setup *s = setup_of(r);
+        const struct database *db = s->own.database;
         char unit[CTL_URL_SIZE];
 
-        if (setup_of(r)->kind == &setup_mysql && setup_of(r)->own.database->is_running &&
-            run_fetch(r) && integer_at(r->service, "epoch") == 0)
-                (void)disown_database(r->c, setup_service(setup_of(r)), true,
-                                      unit); /* it complains */
+        if (s->kind != &setup_mysql || !db->is_running || !run_fetch(r) ||
+            integer_at(r->service, "epoch") != 0)
+                return;
+        /* These complain. */
+        if (disown_database(r->c, setup_service(s), true, unit) == CTL_YES && db->unit[0] &&
+            unit_control(s->host, "enable", db->unit) == CTL_YES)
+                (void)unit_control(s->host, "start", db->unit);
 }
 
 /*
@@ -429,9 +495,10 @@ static enum ctl_exit become_strict(struct run *r)
 {
         struct host *h = setup_of(r)->host;
 
-        if (file_exists(r->c->options.config))
-                CTL_TRY(config_edit(h, &(struct config_edit){ SETUP_NOT_STRICT_YET,
-                                                              "replication = strict", NULL }));
+        if (!lacks_configuration(r))
+                CTL_TRY(config_edit_file(h, setup_configuration(setup_of(r), SETUP_REAL).path,
+                                         &(struct config_edit){ SETUP_NOT_STRICT_YET,
+                                                                "replication = strict", NULL }));
         return SYSTEMCTL(h, "reload", DAEMON_UNIT)
                        ? CTL_YES
                        : ctl_fail(r->c, CTL_NO, "cannot reload failoverd: %s", h->error);
@@ -463,7 +530,10 @@ static const char *ask_stage(struct run *r, const char *node)
         bool is_served = run_fetch(r) && has_master(r);
 
         (void)node; /* only the first machine announces anything */
-        ctl_ask(r->c, &(struct ctl_question){ .path = KEY_URL "?quorum=true" }, &a);
+        ctl_ask(r->c,
+                &(struct ctl_question){ .path = host_print(setup_of(r)->host, "%s?quorum=true",
+                                                           key_url(setup_of(r))) },
+                &a);
         return is_served && a.status == 404
                        ? STAGE_OPEN
                        : host_text(setup_of(r)->host, text_at(a.body, "node.value"));
@@ -480,13 +550,11 @@ static enum step_state look_at_first(struct run *r)
 }
 
 /* "clone --if-needed" cannot tell for a new MySQL, which has no account for the agent. Any clone refuses other data. */
-static enum step_state look_for_copy(struct run *r)
+enum step_state setup_look_for_copy(struct run *r, const json_t *service)
 {
-        const json_t *own = run_fetch(r) ? ctl_node_in(r->service, r->here) : NULL;
-        const json_t *master = ctl_node_in(r->service, text_at(r->service, "holder"));
+        const json_t *own = ctl_node_in(service, r->here);
+        const json_t *master = ctl_node_in(service, text_at(service, "holder"));
 
-        if (r->has_acted)
-                return STEP_DONE;
         if (!own || !master)
                 return run_wait(r, "the service has no master");
         return !is_at(own, "system_id", "0") && has_text(own, "system_id") &&
@@ -495,19 +563,31 @@ static enum step_state look_for_copy(struct run *r)
                        : STEP_READY;
 }
 
+static enum step_state look_for_copy(struct run *r)
+{
+        (void)run_fetch(r); /* or it waits */
+        return r->has_acted ? STEP_DONE : setup_look_for_copy(r, r->service);
+}
+
 static enum ctl_exit clone(struct run *r)
 {
         return setup_order(setup_of(r), ARGV("clone"));
 }
 
-static enum step_state look_for_stream(struct run *r)
+enum step_state setup_look_for_stream(struct run *r, const json_t *service)
 {
-        const json_t *own = run_fetch(r) ? ctl_node_in(r->service, r->here) : NULL;
+        const json_t *own = ctl_node_in(service, r->here);
 
         if (bool_at(own, "streaming") || is_at(own, "state", "master"))
                 return STEP_DONE;
         return run_wait(r, "the database here does not stream yet%s%s",
                         has_text(own, "reason") ? ": " : "", text_at(own, "reason"));
+}
+
+static enum step_state look_for_stream(struct run *r)
+{
+        (void)run_fetch(r); /* or it waits */
+        return setup_look_for_stream(r, r->service);
 }
 
 /* The last machine sees the result. If that is not good, its last words point to "status". */

@@ -269,6 +269,10 @@ SITUATIONS = {
 # commands.with_shim() works on booted machines too.
 LOCAL_TESTS = {
     "setup": "tests/machines/test_setup.py::test_three_databases_become_strict_although_each_step_is_killed",
+    "add orders": "tests/machines/test_growing.py::test_a_cluster_made_by_hand_gets_a_second_database_and_a_node",
+    "member invite NAME ADDRESS":
+        "tests/machines/test_growing.py::test_a_node_is_added_although_each_step_is_interrupted",
+    "member replace NAME": "tests/machines/test_growing.py::test_a_dead_master_and_a_dead_witness_are_replaced",
     "from-patroni": "tests/machines/test_patroni.py::test_commands_that_are_killed_at_each_step_end_the_same",
     "to-patroni": "tests/machines/test_patroni.py::test_commands_that_are_killed_at_each_step_end_the_same",
     "secede orders": "tests/e2e/procedures/test_killed.py::test_a_secession_is_continued_only_once_it_has_happened",

@@ -10,7 +10,8 @@
 
 #include <cmocka.h>
 
-#include "daemon/failoverctl/setup/setup.h"
+#include "conf/edit.h"
+#include "daemon/failoverctl/setup/internal.h"
 #include "election/base/compat.h"
 #include "election/base/words.h"
 #include "system/files.h"
@@ -120,6 +121,49 @@ static void program_ends_with_its_command(void **state)
         assert_int_equal(close(fds[0]), 0);
 }
 
+static void welcome_opens_only_unchanged_and_with_its_key(void **state)
+{
+        _cleanup_(host_done) struct host h = { .error = "" };
+        json_auto_t *plain = json_pack("{s:s}", "password", "sesame");
+        json_auto_t *sealed = json_loads(setup_seal(&h, plain, SECRET), 0, NULL);
+        const char *text = text_at(sealed, "sealed");
+
+        (void)state;
+        assert_true(json_equal(setup_unseal(&h, sealed, SECRET), plain));
+        assert_null(setup_unseal(&h, sealed, "10112233445566778899AABBCCDDEEFF"));
+        assert_null(setup_unseal(&h, plain, SECRET));
+        for (int i = 0; text[i]; i++) {
+                json_auto_t *cut = json_pack("{s:s#}", "sealed", text, i);
+                json_auto_t *changed = json_pack("{s:s#++}", "sealed", text, i,
+                                                 text[i] == '0' ? "1" : "0", text + i + 1);
+
+                assert_null(setup_unseal(&h, cut, SECRET));
+                assert_null(setup_unseal(&h, changed, SECRET));
+        }
+}
+
+static void copy_for_another_node_lacks_what_describes_this_one(void **state)
+{
+        _cleanup_(freep) char *copy = conf_copy_for(
+                "# node \"a\" {\r\nnode 'a' { address = 10.0.0.1  log_level = debug }\r\n"
+                "cluster c { member a { address = 10.0.0.1 } member b { address = 10.0.0.2 }\r\n"
+                " member w { address = 10.0.0.3 role = witness } }\r\n"
+                "gossip { advertise = 10.0.0.1 }\r\n"
+                "service s { priority = 7 # first\r\n ttl = 9s vip { address = 10.0.0.9/24 } }\r\n",
+                "b");
+        struct rig *r = *state;
+
+        assert_int_equal(setup_config_try(&r->c, copy), CTL_YES);
+        assert_string_equal(r->c.conf->node.name, "b");
+        assert_non_null(strstr(copy, "# node \"a\" {"));
+        assert_true(address_equal(&r->c.conf->node.address,
+                                  &conf_member_by_name(r->c.conf, "b")->address));
+        assert_true(address_equal(&r->c.conf->node.address, &r->c.conf->gossip.advertise));
+        assert_int_equal(r->c.conf->node.log_level, CONF_LOG_DEBUG);
+        assert_int_equal(r->c.conf->services[0]->priority, 100);
+        assert_int_equal(r->c.conf->services[0]->ttl, 9 * USEC_PER_SEC);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -128,6 +172,9 @@ int main(void)
                 cmocka_unit_test_setup_teardown(another_configuration_is_never_replaced, rig_new,
                                                 rig_free),
                 cmocka_unit_test(token_that_was_cut_or_extended_is_refused),
+                cmocka_unit_test(welcome_opens_only_unchanged_and_with_its_key),
+                cmocka_unit_test_setup_teardown(copy_for_another_node_lacks_what_describes_this_one,
+                                                rig_new, rig_free),
                 cmocka_unit_test(program_ends_with_its_command),
         };
 
