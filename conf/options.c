@@ -278,7 +278,7 @@ const struct conf_option conf_options[] = {
         { "service", "reads_from", &type_text, SERVICE(reads_from), BY_ALL, .defaults = { "" },
           .meaning = "Makes this service an address for readers of the named database service. The address is on one of that database's standbys, or on its master if no standby is within max_lag." },
         { "service", "dns_names", &type_domains, SERVICE(dns_names), BY_RELOAD, SHARED, .defaults = { "" },
-          .meaning = "The DNS names by which clients reach the service. They go into the database's certificate when \"failoverctl tls database\" next runs." },
+          .meaning = "The DNS names by which clients reach the service. They go into the database's certificate when \"failoverctl tls database\" next runs, except for the names of other members." },
         { "service", "max_lag", &type_duration, SERVICE(max_lag), BY_RELOAD, SHARED, RANGE(SEC(2), SEC(86400)), .defaults = { "10s" },
           .meaning = "With reads_from, how old the data on a standby may be while it serves readers." },
         { "service", "demote_soft", &type_duration, SERVICE(demote_soft), BY_RELOAD, SHARED, RANGE(MSEC(1), SEC(600)),

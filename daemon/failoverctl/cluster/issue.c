@@ -41,7 +41,7 @@ static enum ctl_exit put_authorities(struct ctl *c, struct buffer *b)
         return CTL_YES;
 }
 
-/* The token comes last of all that can fail, so that none is left that nobody has. */
+/* The token is made as late as possible, so that a failure rarely leaves one that nobody has. */
 static enum ctl_exit fill(struct ctl *c, const char *path)
 {
         _cleanup_(buffer_done) struct buffer text = { 0 };
@@ -84,6 +84,8 @@ enum ctl_exit ctl_issue(struct ctl *c)
         if (fd < 0)
                 return ctl_fail(c, CTL_NO, "cannot create %s: %s", path, strerror(errno));
         (void)close(fd); /* nothing was written */
+        ctl_on_interrupt("to begin again, delete %s and run \"failoverctl auth token remove %s\"",
+                         path, name);
         exit_status = fill(c, path);
         if (exit_status != CTL_YES) {
                 (void)unlink(path); /* or an empty file stays */
