@@ -1,5 +1,6 @@
 /* Finds the PostgreSQL databases of this machine, and asks one. */
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <glob.h>
 #include <inttypes.h>
 #include <pwd.h>
@@ -12,6 +13,9 @@
 #include "system/pidfile.h"
 
 enum { FIRST_USERS_OID = 16384 };
+
+/* What a clone or the set-up leaves beside a data directory is no further database. */
+#define OUR_COPIES "*.@(old|old-*|new-*|arriving|replaced|before-failoverd)"
 
 struct database *postgres_new(struct host *h, int64_t version)
 {
@@ -185,7 +189,8 @@ void postgres_find(struct host *h, struct database **list)
         globfree(&found);
         (void)glob("/var/lib/{pgsql/data,pgsql/*/data,postgresql/*/*}", GLOB_BRACE, NULL, &found);
         for (size_t i = 0; i < found.gl_pathc; i++)
-                add(h, list, &(struct sighting){ found.gl_pathv[i], "", "", NULL });
+                if (fnmatch(OUR_COPIES, found.gl_pathv[i], FNM_EXTMATCH) != 0)
+                        add(h, list, &(struct sighting){ found.gl_pathv[i], "", "", NULL });
         globfree(&found);
         if (!DATABASE_FIND(*list, kind, "postgres"))
                 add_installed(h, list);
