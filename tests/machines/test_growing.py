@@ -16,6 +16,7 @@ from machines.test_packaged import booted
 
 pytestmark = [*MARKS, pytest.mark.long, pytest.mark.own_lab, pytest.mark.needs("nftables")]
 
+EMPTY_DISK = "systemctl stop failoverd; rm -r /var/lib/failoverd /etc/failoverd/*"
 CLIENTS = ("CREATE SCHEMA test; CREATE TABLE test.ledger (n bigint PRIMARY KEY);"
            "CREATE USER app; GRANT INSERT, SELECT ON test.* TO app")
 
@@ -61,6 +62,14 @@ def test_a_node_is_added_although_each_step_is_interrupted(machines):
         assert "--replace-data" in refusal(db3, *words)
         assert psql(db3, "SELECT name FROM own") == "of db3"
 
+        # What has failed before the database was touched can be taken back. That needs a new line.
+        db3.write("/etc/ssl/failoverd", "in the way")
+        assert "cannot write /etc/ssl/failoverd/" in db3.run(*words, "--replace-data", check=False)
+        db3.run("sh", "-ec", "failoverctl setup --discard; rm /etc/ssl/failoverd; test ! -e " + CONFIGURATION)
+        assert "has been used" in refusal(db3, *words)
+        lines = lines_of(lab.db2, *invite[1:-1])
+        words = lines["db3"].split()
+
         steps, said = interrupt_at_each_step(db3, [*words, "--replace-data"])
         assert "clone" in steps and "db3 has joined" in said
         assert "db3 has joined" in join(db3, lines)
@@ -76,9 +85,12 @@ def test_a_node_is_added_although_each_step_is_interrupted(machines):
     lab.db1.run("systemctl", "stop", "failoverd")
     assert "witness" in members_in_files(lab.db1)
     lab.db2.run("failoverctl", "member", "remove", "witness", "--yes")
-    lab.witness.off()
+    lab.witness.run("sh", "-ec", EMPTY_DISK)
     lab.db1.run("systemctl", "start", "failoverd")
     check_well(lab.db1, lab.db2, db3)
+    join(lab.witness, lines_of(db3, "member", "invite", "witness", lab.witness.address, "observer"))
+    lab.db1.run("failoverctl", "wait", "well", "--timeout", "120s", timeout=200)
+    assert "role=observer votes=false state=up" in lab.db1.run("failoverctl", "member", "list")
 
 
 def test_a_dead_master_and_a_dead_witness_are_replaced(machines):
@@ -101,7 +113,7 @@ def test_a_dead_master_and_a_dead_witness_are_replaced(machines):
         assert "db1 is alive" in refusal(lab.db2, *replace)
 
         # The same machine, with an empty disk.
-        lab.witness.run("sh", "-ec", "systemctl stop failoverd; rm -r /var/lib/failoverd /etc/failoverd/*")
+        lab.witness.run("sh", "-ec", EMPTY_DISK)
         wait_for("its absence", lambda: not all(member["up"] for member in status(lab.db2)["members"]), poll=0.2)
         join(lab.witness, lines_of(lab.db2, "member", "replace", "witness"))
         check_well(lab.db2, successor, lab.witness)
@@ -126,6 +138,9 @@ def test_a_cluster_made_by_hand_gets_a_second_database_and_a_node(machines):
         assert "has a service orders already" in refusal(lab.db1, "failoverctl", "add", SERVICE)
         assert "not guarded yet" in refusal(lab.db1, *add, "--database", SECOND_DATA.replace("second", "main"))
         assert "dry run" in refusal(lab.db1, *add, "--dry-run")
+        lab.db1.run("failoverctl", "add", "typo", *add[3:])
+        lab.db1.run("sh", "-ec", "failoverctl add typo --discard; systemctl restart failoverd")
+        lab.db1.run("failoverctl", "wait", "well", "--timeout", "120s", timeout=200)
         steps, said = interrupt_at_each_step(lab.db1, add)
         lines = lines_in(said)
         assert "reopen" in steps and lines == lines_of(lab.db1, "add", "billing")
@@ -146,6 +161,26 @@ def test_a_cluster_made_by_hand_gets_a_second_database_and_a_node(machines):
         lab.witness.run("failoverctl", "switchover", service, "--to", "db3")
         check_acknowledged(writer, lambda query, port=port: psql(db3, query, port))
     check_well(*lab.machines.values())
+
+
+def test_an_address_is_added_but_not_without_a_spare_vote_or_after_its_removal(machines):
+    lab = machines
+    for machine in lab.machines.values():
+        lab.install(machine)
+    add = ["add", "web", "--database", "none", "--vip", SECOND_ADDRESS]
+    for words in ["setup", *OTHERS, "--database", "none", "--vip", ADDRESS], add:
+        lines = lines_of(lab.db1, *words)
+        join(lab.witness, lines)
+        assert "can fail over" in join(lab.db2, lines)
+        wait_for("the end of its unit", lambda: "failoverd-setup" not in lab.db1.run("systemctl"), poll=0.2)
+    lab.machines[holder(lab.db1, "web")].run("failoverctl", "remove", "web", "--yes")
+    lab.db1.run("sh", "-ec", "rm /etc/failoverd/conf.d/web.conf; systemctl restart failoverd")
+    wait_for("its return", lambda: status(lab.db1)["raft"]["current"], poll=0.2)
+
+    assert "remembers a removed service" in refusal(lab.db1, "failoverctl", *add, "--yes")
+    lab.witness.run("systemctl", "stop", "failoverd")
+    wait_for("its absence", lambda: not all(member["up"] for member in status(lab.db1)["members"]), poll=0.2)
+    assert "would have no quorum" in refusal(lab.db1, "failoverctl", "add", "other", *add[2:], "--yes")
 
 
 @pytest.fixture(params=["mariadb", "mysql"])
@@ -189,6 +224,7 @@ def test_two_servers_of_mariadb_or_mysql_are_added_and_their_nodes_are_replaced(
             lines = lines_of(lab.db1, *words)
             join(lab.witness, lines)
             assert "can fail over" in join(lab.db2, lines)
+            wait_for("the end of its unit", lambda: "failoverd-setup" not in lab.db1.run("systemctl"), poll=0.2)
         client = write_to_mysql(lab, ADDRESS)
         lab.db1.run("sh", "-ec", FURTHER_SERVER + FURTHER_DATABASE, name, timeout=200)
         wait_for("the second server", lambda: lab.db1.run(*second, "SELECT 7", check=False) == "7\n", poll=0.2)

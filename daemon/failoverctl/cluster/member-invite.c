@@ -259,6 +259,11 @@ static enum ctl_exit write_block(struct run *r)
         put_edit(r, edits, "role", text_at(r->notes, "role"), "member");
         put_edit(r, edits, "raft_port", strrchr(text_at(r->notes, "peer"), ':') + 1, "7001");
         put_edit(r, edits, "api_port", strrchr(text_at(r->notes, "client"), ':') + 1, "4001");
+        /* A node that was away may still have the block of an earlier member of this name. */
+        if (!conf_member_by_name(r->c->conf, name_of(r))) {
+                put_edit(r, edits, "site", "", "");
+                put_edit(r, edits, "gossip_port", "", "");
+        }
         return cluster_config_apply(r->c, edits);
 }
 

@@ -12,6 +12,7 @@
 #include "election/base/words.h"
 
 #define PLAN_URL "/v2/keys/_failoverd-plan-"
+#define REMOVED_URL "/v2/keys/_failoverd/removed/"
 #define TURN_URL "/v2/keys/_failoverd-restarting"
 #define TURN_SECONDS "60" /* for a command that is killed */
 #define LAST_VOTE                                                                                  \
@@ -60,6 +61,17 @@ static bool has_last_vote(const json_t *status)
                integer_at(status, "raft.quorum_margin") < 1;
 }
 
+/* Its last master may still be serving, and only the operator can tell. */
+static bool was_removed(const struct setup *s)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+
+        ctl_ask(s->c,
+                &(struct ctl_question){ .path = host_print(s->host, REMOVED_URL "%s", s->added) },
+                &a);
+        return ctl_is_good(&a);
+}
+
 enum ctl_exit setup_examine_cluster(struct setup *s)
 {
         const json_t *status = NULL, *old;
@@ -69,6 +81,11 @@ enum ctl_exit setup_examine_cluster(struct setup *s)
         if (old)
                 return ctl_fail(s->c, CTL_REFUSED, "%s runs failoverd 1.2; upgrade it first",
                                 text_at(old, "name"));
+        if (was_removed(s))
+                return ctl_fail(
+                        s->c, CTL_REFUSED,
+                        "the cluster remembers a removed service %s; take another name, or see \"Remove a service\" in the manual",
+                        s->added);
         if (setup_is_first(s) && unit_is_loaded(SETUP_UNIT))
                 return ctl_fail(s->c, CTL_REFUSED,
                                 "an earlier set-up is unfinished; see \"journalctl -u " SETUP_UNIT

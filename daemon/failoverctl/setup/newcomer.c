@@ -515,7 +515,7 @@ static enum ctl_exit resume(struct newcomer *n, const char *token)
         struct ctl *c = n->host->c;
         struct tls_invitation invitation;
         char key[TLS_SECRET_SIZE];
-        struct welcome newer;
+        struct welcome newer = { .membership = "" };
 
         if (token && welcome_token_parse(token, &invitation, key) &&
             !streq(invitation.name, n->node))

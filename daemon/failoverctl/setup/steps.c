@@ -23,6 +23,7 @@
 #define CLONING_MAX (HOURS(24) * 7)
 #define IDLE .interval = (300 * USEC_PER_MSEC) /* for waits that can take hours */
 #define PROTECTION_TIMEOUT MINUTES(1)
+#define REPORTS_MAX (10 * USEC_PER_SEC)
 
 /*
  * A row has its name in the record, its line for the operator, to whom it applies, what it waits for, and what it does:
@@ -603,6 +604,9 @@ static enum step_state look_for_protection(struct run *r)
                           (!s->kind || bool_at(r->service, "possible_loss.promised")) &&
                           (!wants_strict(r) || is_at(r->service, "replication.mode", "strict"));
 
+        /* A member that has just restarted has yet to hear the others' reports. */
+        if (adds(r) && missing[0] && run_waited(r) < REPORTS_MAX)
+                return run_wait(r, "there is no report from %s", missing);
         if (s->is_protected || missing[0] || ctl_time_until(r->deadline) < PROTECTION_TIMEOUT)
                 return STEP_DONE;
         return run_wait(r, "a failover is not possible yet");
