@@ -114,6 +114,12 @@ bool backend_all_spare_kept(const struct node *n)
         return true;
 }
 
+bool backend_may_change_ttl(const struct node *n)
+{
+        (void)n;
+        return false;
+}
+
 bool backend_is_lasting(const struct node *n, uint64_t version)
 {
         (void)n, (void)version;
