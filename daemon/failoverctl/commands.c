@@ -145,7 +145,7 @@ static const struct ctl_command setup[] = {
           "after an interruption, or to see the lines again.\n"
           "Exit status: 0 this machine's part is done, 1 a step has failed, 4 refused, nothing has changed, 5 timed out." },
         { "config", "show|set|unset|edit|undo|check|dump [ARGUMENT...]", "change the configuration of all nodes, or check this one's",
-          1, CTL_ARGUMENTS_MAX, CTL_OPTION_AS | CTL_OPTION_ALL | CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, false, ctl_config, "config set ttl=5s",
+          1, CTL_ARGUMENTS_MAX, CTL_OPTION_AS | CTL_OPTION_ALL | CTL_OPTION_YES | CTL_OPTION_FORCE | CTL_OPTION_DRY_RUN, false, false, ctl_config, "config set ttl=5s",
           "show\tprint the shared options that the nodes' files set; with --all, the others too\n"
           "set NAME=VALUE...\tchange options on all nodes or on none\n"
           "unset NAME...\treturn to their defaults\n"

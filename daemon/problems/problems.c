@@ -43,7 +43,7 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
         [PROBLEM_CONFIG_INVALID]      = { "config_invalid",      WARNING,  "run \"failoverctl config check\" there, and correct the files",
                                           "The named member's configuration has an error, so failoverd would not start after a stop or a reboot." },
         [PROBLEM_CONFIG_BEHIND]       = { "config_behind",       WARNING,  "remove the cause, or choose the value with \"failoverctl config set\"",
-                                          "The named member has not applied a change that was made with \"failoverctl config\", or its files were put back." },
+                                          "The named member has not applied a change that was made with \"failoverctl config\", or its files were put back. Or a service's lease still has a much longer TTL than is configured." },
         [PROBLEM_CERTIFICATE]         = { "certificate",         WARNING,  "run \"failoverctl tls status\", and renew the certificate",
                                           "A certificate expires soon, has expired, is revoked, or cannot be loaded." },
         [PROBLEM_LOG_DISK]            = { "log_disk",            CRITICAL, "free some space in failoverd's data directory",

@@ -1,6 +1,8 @@
 /* Problems of a service as a whole: its master, and whether another node could take over. */
 #include "daemon/problems/internal.h"
 
+enum { TTL_EXCESS_MSEC = 10000 }; /* a smaller one passes before anybody could act */
+
 static struct subject on_node(const struct subject *s, const json_t *service, const char *name)
 {
         return (struct subject){ .list = s->list,
@@ -67,6 +69,20 @@ static bool has_any_database(const json_t *service)
                 if (bool_at(node, "known") && !is_at(node, "database", "absent"))
                         return true;
         return false;
+}
+
+/* After ttl was lowered, the lease keeps the old one for up to that long. */
+static void judge_ttl(const struct subject *s, const json_t *service)
+{
+        json_int_t msec = integer_at(service, "lease_ttl_ms");
+
+        if (has_text(service, "holder") && msec > integer_at(service, "ttl_ms") + TTL_EXCESS_MSEC)
+                problem_advise(
+                        problem_add(
+                                s, PROBLEM_CONFIG_BEHIND,
+                                "the lease of service %s is longer than its ttl: a failover can take %lld s",
+                                s->service, msec / 1000),
+                        "\"failoverctl switchover %s\" ends that at once", s->service);
 }
 
 static void judge_lease(const struct subject *s, const json_t *service)
@@ -300,6 +316,7 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
                 return;
         }
         judge_lease(&s, service);
+        judge_ttl(&s, service);
         problems_of_crashes(&s, status, service);
         judge_strays(&s, service, json_object_get(status, "members"));
         if (lacks_vote(raft, service)) {

@@ -199,6 +199,26 @@ static json_t *turned_off(const struct conf_draft *d)
         return names;
 }
 
+static unsigned standbys_needed(const struct conf_service *s)
+{
+        return s->replication == CONF_STRICT ? s->sync_standbys.number : 0;
+}
+
+/* A new object: for each service that could not commit with as few standbys as before, how many it needs. */
+static json_t *raised_needs(const struct conf_draft *d)
+{
+        const struct conf *before = conf_draft_before(d), *after = conf_draft_after(d);
+        json_t *needs = json_object();
+
+        for (size_t i = 0; i < before->n_services; i++) {
+                unsigned n = standbys_needed(after->services[i]);
+
+                if (n > standbys_needed(before->services[i]))
+                        (void)json_object_set_new(needs, after->services[i]->name, json_integer(n));
+        }
+        return needs;
+}
+
 /* A node that is stuck tries what it has missed too, because it will apply both together. */
 static bool passes(struct job *j, const json_t *proposed)
 {
@@ -219,7 +239,8 @@ static json_t *try_proposal(struct job *j, const json_t *proposed)
         if (!passes(j, proposed))
                 return json_pack("{s:I, s:o}", "id", id, "error",
                                  string_of_bytes(j->why, strlen(j->why)));
-        return json_pack("{s:I, s:o, s:b}", "id", id, "turns_off", turned_off(j->draft), "unloaded",
+        return json_pack("{s:I, s:o, s:o, s:b}", "id", id, "turns_off", turned_off(j->draft),
+                         "needs_standbys", raised_needs(j->draft), "unloaded",
                          has_unloaded_edits(j));
 }
 

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/config/internal.h"
+#include "daemon/problems/problems.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"
 #include "system/files.h"
@@ -210,6 +211,37 @@ static bool is_confirmed(const struct command *x)
         return true;
 }
 
+static enum ctl_exit check_standbys(struct ctl *c, const char *name, json_int_t needed)
+{
+        const json_t *service = ctl_service_in(ctl_fetch_status(c), name), *node;
+        json_int_t n = 0;
+        size_t i;
+
+        json_array_foreach(value_at(service, "nodes"), i, node)
+                n += problems_streams_from_master(service, node) &&
+                     !problems_node_has(node, CONDITION_NEVER_SYNCHRONOUS);
+        if (n >= needed)
+                return CTL_YES;
+        return ctl_fail(c, CTL_REFUSED,
+                        "commits of %s would wait for %lld standby%s, but it has %lld; nothing was "
+                        "changed. To stop its writes nevertheless, add --force",
+                        name, needed, needed == 1 ? "" : "s", n);
+}
+
+static enum ctl_exit check_commits_go_on(const struct command *x)
+{
+        const json_t *node;
+        const char *name;
+        json_t *needed;
+        size_t i;
+
+        json_array_foreach(value_at(x->change.state, "nodes"), i, node)
+                if (bool_at(node, "up"))
+                        json_object_foreach(value_at(node, "trial.needs_standbys"), name, needed)
+                                CTL_TRY(check_standbys(x->c, name, json_integer_value(needed)));
+        return CTL_YES;
+}
+
 /* --- Carrying them out */
 
 static void print_nodes(const struct command *x)
@@ -251,6 +283,8 @@ static enum ctl_exit store(struct command *x)
         if (!x->c->options.json)
                 options_print_difference(x->change.state, x->edits);
         CTL_TRY(exit_status);
+        if (!x->c->options.force)
+                CTL_TRY(check_commits_go_on(x));
         if (!is_confirmed(x))
                 return CTL_REFUSED;
         return x->c->options.dry_run ? CTL_YES : change_commit(&x->change);

@@ -42,9 +42,11 @@ static enum ctl_exit await_renewal(struct ctl *c, const json_t *service)
                                                           : (usec_t)old * USEC_PER_MSEC + SLACK);
         char text[32];
 
+        ctl_on_interrupt("the change is stored, but the lease of %s still has its old TTL", name);
         if (!c->options.json && old > integer_at(service, "ttl_ms"))
-                printf("%s: waiting up to %s for the longer lease to run out\n", name,
-                       ctl_print_msec(old, text));
+                printf("%s: waiting up to %s for the longer lease to run out. Until then, a failover can "
+                       "take as long; \"failoverctl switchover %s\" ends that at once\n",
+                       name, ctl_print_msec(old, text), name);
         (void)fflush(stdout);
         for (; ctl_time_until(deadline) > 0; ctl_pause(LOOK_INTERVAL)) {
                 const json_t *now = ctl_service_in(ctl_fetch_status(c), name);

@@ -285,3 +285,25 @@ def test_member_of_1_2_keeps_the_files_and_the_lease_as_they_are(build, sandbox)
         equal(lab.outlast_lease(lab.db1, terms=0.3)["lease_ttl_ms"], 8000)
         replace(lab, lab.witness, build, signal.SIGTERM)
         wait_for("the new TTL", lambda: service(lab.db1).get("lease_ttl_ms") == 9000, poll=0.2)
+
+
+@pytest.mark.long
+def test_a_change_that_would_block_commits_needs_force(lab):
+    before = files(lab)
+    config(lab.db1, "set", "replication=strict", "sync_standbys=2", "--yes", status=4, says="would wait for 2 standbys")
+    equal(files(lab), before)
+    config(lab.db1, "set", "replication=strict")
+    config(lab.db1, "set", "sync_standbys=2", "--force")
+    wait_problem(lab.db1, "commits_blocked", "2 needed")
+    config(lab.db1, "unset", "replication", "sync_standbys")
+
+
+@pytest.mark.long
+@pytest.mark.spoils_lab
+def test_a_lease_that_stays_long_is_reported_until_a_switchover(lab):
+    config(lab.db1, "set", "ttl=1h")
+    config(lab.db1, "undo", "--timeout", "5s", status=5, says="failoverctl switchover")
+    wait_problem(lab.witness, "config_behind", "a failover can take 3600 s")
+    lab.witness.ctl("switchover")
+    equal(service(lab.db2)["lease_ttl_ms"], 8000)
+    check(not any(problem.startswith("config_behind") for problem in problems(lab.db2)), problems(lab.db2))

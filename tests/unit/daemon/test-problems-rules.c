@@ -191,6 +191,8 @@ static const struct example examples[] = {
         { "master_not_serving@a!",   .master = "'state': 'suspended', 'healthy': false, 'writable': false" },
         { "master_not_serving@a!",   .master = "'state': 'suspended'", .standby = PROOF("credentials", "failed", 0) },
         { "no_quorum@a! no_master@a! database_down@a!", .status = "'raft': {'leader': null}", .service = "'can_failover': {'possible': null}", .master = "'state': 'releasing', 'database': 'crashed'" },
+        { "config_behind",           .service = "'ttl_ms': 3000, 'lease_ttl_ms': 13001" },
+        { "",                        .service = "'ttl_ms': 3000, 'lease_ttl_ms': 13000" },
         { "options_differ@b",        .standby = "'options_differ': ['ttl', 'renew']" },
         { "options_differ@w",        .service = "'other_voters': [{'name': 'w', 'options_differ': ['ttl']}]" },
         { "addresses_differ@b",      .standby = "'vips_differ_from': 'a'" },
