@@ -3,6 +3,7 @@
  * application_name, so pg_receivewal or a restored backup can satisfy a synchronous commit that no member
  * has. A failover would then lose that commit.
  */
+#include <stdlib.h>
 #include <string.h>
 
 #include "actions/postgres/formats/formats.h"
@@ -85,6 +86,18 @@ static bool is_our_stand_in(const struct sender *s)
         return strcmp(s->name, WORK_STAND_IN_NAME) == 0 && s->address[0] == '\0';
 }
 
+/*
+ * Whether @s is the standby of a member that has just been removed. The record of synchronous replication counts
+ * that node until the server goes by an order without it, and then @s is no longer listed.
+ */
+static bool is_leaving(const struct senders *senders, const struct sender *s)
+{
+        for (size_t i = 0; i < SENDERS_ACCEPTED_MAX; i++)
+                if (senders->accepted[i] == strtol(s->pid, NULL, 10))
+                        return true;
+        return false;
+}
+
 /* @is_taken says for each member whether a newer sender has its name. */
 static bool is_unknown_client(struct agent *a, const struct sender *s,
                               bool is_taken[static MEMBERS_MAX])
@@ -98,7 +111,7 @@ static bool is_unknown_client(struct agent *a, const struct sender *s,
                 return !is_standby_of(&a->settings.members[i], &a->server->senders.members[i], s,
                                       is_replaced);
         }
-        return !is_our_stand_in(s);
+        return !is_our_stand_in(s) && !is_leaving(&a->server->senders, s);
 }
 
 /* Of several, the newest is named: the standby was there before it. */
@@ -107,12 +120,20 @@ void senders_look(struct agent *a, const char *text)
         _cleanup_(freep) char *copy = must_copy(text, strlen(text));
         char unknown_client[TEXT_SIZE] = "", *rest = copy;
         bool is_taken[MEMBERS_MAX] = { false };
+        long accepted[SENDERS_ACCEPTED_MAX] = { 0 };
+        size_t n_accepted = 0;
         struct sender s;
 
-        while (read_sender(&rest, &s))
-                if (is_unknown_client(a, &s, is_taken) && unknown_client[0] == '\0')
+        while (read_sender(&rest, &s)) {
+                bool is_unknown = is_unknown_client(a, &s, is_taken);
+
+                if (!is_unknown && n_accepted < SENDERS_ACCEPTED_MAX)
+                        accepted[n_accepted++] = strtol(s.pid, NULL, 10);
+                if (is_unknown && unknown_client[0] == '\0')
                         words_print(unknown_client, sizeof(unknown_client),
                                     "another program at %s acknowledges commits as %s",
                                     s.address[0] ? s.address : "this machine", s.name);
+        }
+        memcpy(a->server->senders.accepted, accepted, sizeof(accepted));
         sync_see_unknown_client(a, unknown_client);
 }

@@ -209,8 +209,12 @@ struct senders_of_member {
         char stale_reply[48]; /* the time of the last reply to that */
 };
 
+enum { SENDERS_ACCEPTED_MAX = 2 * MEMBERS_MAX };
+
 struct senders {
         struct senders_of_member members[MEMBERS_MAX];
+        /* The pids of those that the last look has accepted, and then zeros. */
+        long accepted[SENDERS_ACCEPTED_MAX];
 };
 
 /* Judges @text, the answer to SENDERS_SQL or empty, and tells the result to sync_see_unknown_client(). */

@@ -147,3 +147,18 @@ def test_a_second_standby_with_the_same_name_is_an_unknown_client(w):
     subprocess.run(one.inside(BIN + "/pg_ctl", "-D", copy, "-l", w.dir + "/copy.log", "start"), check=True, cwd="/")
     wait_for("no promise", lambda: answer(a1)["number"] == 0)
     assert "at 127.0.0.1 acknowledges commits as db-2" in answer(a1)["escape"]
+
+
+@pytest.mark.long
+def test_a_removed_member_counts_only_with_the_connection_that_it_had(w):
+    """The agent can learn of the removal before it gets the order without that member."""
+    one, a1, two, _ = ordered(w)
+    a1.wait_reports(3)
+    hello = one.hello()
+    a1.send({**hello, "members": [m for m in hello["members"] if m["name"] != two.name], "returning": [two.name]})
+    a1.wait_reports(5)
+    assert not a1.logged("acknowledges commits") and answer(a1)["number"] == 1
+    two.sql("ALTER SYSTEM SET primary_slot_name = ''")
+    two.sql("SELECT pg_reload_conf()")
+    wait_for("no promise", lambda: answer(a1)["number"] == 0)
+    assert "acknowledges commits as db-2" in answer(a1)["escape"]
