@@ -178,6 +178,17 @@ static int parse_members(const json_t *hello, const struct settings_kind *kind, 
         return 0;
 }
 
+static void take_returning(const json_t *hello, struct settings *s)
+{
+        for (size_t i = 0; i < MEMBERS_MAX; i++) {
+                const char *name = json_string_value(
+                        json_array_get(json_object_get(hello, "returning"), i));
+
+                if (name && name_is_valid(name))
+                        snprintf(s->returning[i], NAME_SIZE, "%s", name);
+        }
+}
+
 static int take_user(struct settings *s, char *why)
 {
         struct passwd *pw;
@@ -292,6 +303,7 @@ int settings_parse(const json_t *hello, const struct settings_kind *kind, struct
         TRY(check(&s, why));
         TRY(kind->read_own(config, &s, why));
         TRY(parse_members(hello, kind, &s, why));
+        take_returning(hello, &s);
         *ret = s;
         s = (struct settings){ 0 }; /* @ret owns the memory now */
         return 0;
@@ -310,6 +322,7 @@ void settings_follow(struct settings *s, struct settings *next)
         s->may_flash_back = next->may_flash_back;
         memcpy(s->members, next->members, sizeof(s->members));
         s->n_members = next->n_members;
+        memcpy(s->returning, next->returning, sizeof(s->returning));
 }
 
 void settings_done(struct settings *s)

@@ -71,6 +71,7 @@ struct settings {
         uint64_t clone_max_rate; /* bytes a second; 0: no limit */
         struct member members[MEMBERS_MAX];
         size_t n_members;
+        char returning[MEMBERS_MAX][NAME_SIZE]; /* nodes that may be members again; or empty */
         struct own_settings *own;
 };
 

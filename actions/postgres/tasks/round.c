@@ -9,7 +9,8 @@
 #define QUESTION_LIMIT (5 * USEC_PER_SEC)
 
 static const struct question *const questions[] = {
-        &slots_of_nobody, &slots_of_members, &slots_idle, &archive_late, &access_rights,
+        &senders_of_nobody, &slots_of_nobody, &slots_of_members,
+        &slots_idle,        &archive_late,    &access_rights,
 };
 
 enum {
@@ -27,6 +28,8 @@ static void on_answer(const PGresult *result, int error, const char *why, void *
                 agent_log(a, "warning", "%s: %s", q->trouble, why);
         else if (q->take)
                 q->take(a, result);
+        if (error >= 0 && q->hurries && PQntuples(result) > 0)
+                a->server->round.again = instant_after(clock_now(), USEC_PER_SEC);
         a->server->round.next++;
         ask_next(a);
 }

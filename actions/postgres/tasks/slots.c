@@ -31,6 +31,43 @@ const struct question slots_of_members = {
         .is_for_standby = true,
 };
 
+static void put_spared(struct buffer *b, const struct settings *s)
+{
+        char slot[SLOT_NAME_SIZE];
+
+        work_put_slot_names(b, s);
+        for (size_t i = 0; i < MEMBERS_MAX; i++) {
+                if (s->returning[i][0] == '\0')
+                        continue;
+                text_slot_name(s->returning[i], slot);
+                buffer_put_text(b, " AND slot_name <> '");
+                buffer_put_text(b, slot);
+                buffer_put_text(b, "'");
+        }
+}
+
+static void tell_ended(struct agent *a, const PGresult *result)
+{
+        for (int i = 0; i < PQntuples(result); i++)
+                agent_log(a, "info", "ended the replication through slot %s: it belongs to no member",
+                          PQgetvalue(result, i, 0));
+}
+
+/* A removed node would stream for as long as its connection lasts, and a slot in use cannot be dropped. */
+const struct question senders_of_nobody = {
+        .before = "SELECT slot_name, pg_terminate_backend(active_pid) FROM"
+                  " (SELECT slot_name, active_pid FROM pg_replication_slots"
+                  " WHERE slot_type = 'physical' AND NOT temporary AND slot_name ~ '^failoverd_'"
+                  " AND active_pid IN (SELECT pid FROM pg_stat_get_wal_senders())"
+                  " AND slot_name <> ALL",
+        .put = put_spared,
+        .after = " OFFSET 0) s",
+        .trouble = "cannot end the replication of removed members",
+        /* A standby that is let in again takes its slot back at once, but the second time only after 5 s. */
+        .hurries = true,
+        .take = tell_ended,
+};
+
 /* The feedback that a former primary got last. Passed on to the new one, it would hold up VACUUM there for good. */
 #define STALE_FEEDBACK_SQL "pg_is_in_recovery() AND coalesce(xmin, catalog_xmin) IS NOT NULL"
 

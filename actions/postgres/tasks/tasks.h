@@ -15,6 +15,7 @@ struct question {
         const char *after; /* the end of the SQL, or NULL */
         const char *trouble; /* how a failure is told */
         bool is_for_standby; /* a primary is not asked */
+        bool hurries; /* if the answer has rows, the next round begins after a second */
         void (*take)(struct agent *a, const PGresult *result); /* NULL: the result is not needed */
 };
 
@@ -311,7 +312,7 @@ extern const struct service_ways postgres_service;
 
 /* --- slots.c: Replication slots. */
 
-extern const struct question slots_of_members, slots_of_nobody;
+extern const struct question slots_of_members, slots_of_nobody, senders_of_nobody;
 
 /* --- spare-wal.c: Recycled WAL files that a promotion has set aside. */
 

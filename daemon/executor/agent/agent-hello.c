@@ -93,6 +93,28 @@ static json_t *members_of(const struct hello *h)
         return members;
 }
 
+static bool is_placed(const struct hello *h, const char *name)
+{
+        for (size_t i = 0; i < h->n_places; i++)
+                if (strcmp(h->places[i].name, name) == 0)
+                        return true;
+        return false;
+}
+
+/* Those that the files name, but not the cluster's list, as after "member remove --keep-certificate". NULL: none. */
+static json_t *returning_of(const struct hello *h)
+{
+        json_auto_t *names = json_array();
+
+        for (size_t i = 0; h->n_places > 0 && i < h->conf->cluster.n_members; i++) {
+                const char *name = h->conf->cluster.members[i]->name;
+
+                if (!is_placed(h, name))
+                        (void)json_array_append_new(names, json_string(name));
+        }
+        return json_array_size(names) > 0 ? json_incref(names) : NULL;
+}
+
 static void put_address(struct buffer *list, const char *text)
 {
         struct address a;
@@ -129,11 +151,12 @@ json_t *agent_hello_make(const struct hello *h)
 
         (void)snprintf(state_dir, sizeof(state_dir), "%s/" AGENTS_DIRECTORY "/%s", node->data_dir,
                        h->service->name); /* fits */
-        return json_pack("{s:s, s:i, s:s, s:s, s:s, s:o, s:o, s:I, s:o}", "type", "hello",
+        return json_pack("{s:s, s:i, s:s, s:s, s:s, s:o, s:o, s:I, s:o, s:o*}", "type", "hello",
                          "protocol", AGENT_PROTOCOL, "service", h->service->name, "node",
                          node->name, "state_dir", state_dir, "config", config_of(h->database),
                          "members", members_of(h), "max_loss", (json_int_t)h->service->max_loss,
-                         "service_addresses", addresses_of(h->service));
+                         "service_addresses", addresses_of(h->service), "returning",
+                         returning_of(h));
 }
 
 static struct hello hello_of(const struct agent *a)
