@@ -239,6 +239,25 @@ static bool takes_last_spare_vote(const struct hazard_case *c)
         return n_up <= n_left / 2 + 1;
 }
 
+/* Whether strict commits would wait after any failure of a database node, once @name is gone. */
+static bool takes_last_spare_standby(const json_t *service, const char *name)
+{
+        json_int_t n_left = -1; /* one of the others is the master */
+        bool is_counted = false;
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(value_at(service, "nodes"), i, node) {
+                if (problems_node_has(node, CONDITION_NEVER_SYNCHRONOUS) &&
+                    !is_at(service, "holder", text_at(node, "node")))
+                        continue;
+                is_counted |= is_at(node, "node", name);
+                n_left += !is_at(node, "node", name);
+        }
+        return is_at(service, "replication.mode", "strict") && is_counted &&
+               n_left <= integer_at(service, "replication.wanted");
+}
+
 void hazards_of_member_remove(const struct hazard_case *c)
 {
         const json_t *service;
@@ -259,6 +278,11 @@ void hazards_of_member_remove(const struct hazard_case *c)
                                 c, HAZARD_REFUSED, "commits_wait",
                                 "service %s has replication = strict, so all its commits would wait without %s",
                                 name, c->node);
+                else if (takes_last_spare_standby(service, c->node))
+                        hazard_add(
+                                c, HAZARD_WEAKER, "no_spare_standby",
+                                "service %s has replication = strict, so without %s its commits wait whenever a database node is down, even after a failover; to avoid that, run: failoverctl config set %s.replication=sync",
+                                name, c->node, name);
                 if (hazard_is_healthy_standby(service, c->node))
                         hazard_add(c, HAZARD_WEAKER, "healthy_standby",
                                    "%s is a healthy standby of %s", c->node, name);

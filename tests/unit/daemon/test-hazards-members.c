@@ -125,6 +125,22 @@ static void a_removal_warns_if_the_rest_could_not_lose_another_member(void **sta
         (void)state;
         EXPECT_HAZARDS(rows);
 }
+
+static void a_removal_warns_if_strict_commits_have_no_standby_to_spare(void **state)
+{
+#define FOUR .fourth = VOTER("c"), .third = THIRD
+#define DATABASES(last) "'nodes': [{'node': 'a'}, {'node': 'b'}, {'node': 'c'}, {'node': 'd'" last "}]"
+        static const struct example rows[] = {
+                { "weaker:no_spare_standby", REMOVE("c"), FOUR, .service = STRICT(1) },
+                { "",                        REMOVE("c"), FOUR },
+                { "",                        REMOVE("w"), FOUR, .service = STRICT(1) },
+                { "",                        REMOVE("c"), FOUR, .service = STRICT(1) ", " DATABASES("") },
+                { "weaker:no_spare_standby", REMOVE("c"), FOUR, .service = STRICT(1) ", " DATABASES(", 'conditions': ['never_synchronous']") },
+        };
+
+        (void)state;
+        EXPECT_HAZARDS(rows);
+}
 /* clang-format on */
 
 int main(void)
@@ -137,6 +153,7 @@ int main(void)
                 cmocka_unit_test(a_master_moves_only_to_a_standby_that_streams_and_not_in_a_pause),
                 cmocka_unit_test(a_stop_is_an_outage_only_if_it_shuts_a_master_down),
                 cmocka_unit_test(a_removal_warns_if_the_rest_could_not_lose_another_member),
+                cmocka_unit_test(a_removal_warns_if_strict_commits_have_no_standby_to_spare),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
