@@ -6,6 +6,7 @@
 #include "election/base/words.h"
 
 #define RETRYING_MAX (4 * USEC_PER_SEC)
+#define SETTLING_MAX (15 * USEC_PER_SEC)
 
 static const char *serial_of(const json_t *member)
 {
@@ -62,6 +63,40 @@ enum step_state removal_find(struct run *r)
                                     "serial", serial, "obstacle", why));
         (void)ctl_fetch_status(r->c); /* without it, the plan has a hazard */
         return STEP_READY;
+}
+
+/* Whether a standby other than @name streams. */
+static bool has_other_standby(const json_t *service, const char *name)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(value_at(service, "nodes"), i, node)
+                if (bool_at(node, "streaming") && !is_at(node, "node", name) &&
+                    !is_at(service, "holder", text_at(node, "node")))
+                        return true;
+        return false;
+}
+
+/* Notes whether the member has a database, and which services should still be able to fail over without it. */
+static enum step_state admit(struct run *r)
+{
+        enum step_state state = removal_find(r);
+        const char *name = text_at(r->notes, "name");
+        json_t *ready = json_array();
+        const json_t *service;
+        size_t i;
+
+        json_array_foreach(value_at(r->c->status.body, "services"), i, service) {
+                if (!bool_at(service, "database") ||
+                    !find_by(value_at(service, "nodes"), "node", name))
+                        continue;
+                (void)json_object_set(r->notes, "has_database", json_true());
+                if (bool_at(service, "can_failover.possible") && has_other_standby(service, name))
+                        (void)json_array_append(ready, value_at(service, "name"));
+        }
+        (void)json_object_set_new(r->notes, "ready", ready);
+        return state;
 }
 
 static void assess(struct run *r, struct plan *p)
@@ -163,6 +198,50 @@ static enum ctl_exit remove_block(struct run *r)
         return CTL_YES;
 }
 
+static bool lacks_spare_vote(const json_t *status)
+{
+        return !has_value(status, "etcd") && has_text(status, "raft.leader") &&
+               has_value(status, "raft.quorum_margin") &&
+               integer_at(status, "raft.quorum_margin") == 0;
+}
+
+/* Until the master has chosen other synchronous standbys, the removed one may have commits that they lack. */
+static enum step_state look_settled(struct run *r)
+{
+        const json_t *ready = value_at(r->notes, "ready"), *status, *entry;
+        const char *name = text_at(r->notes, "name");
+        size_t i;
+
+        if (json_array_size(ready) == 0)
+                return STEP_DONE;
+        status = ctl_fetch_status(r->c);
+        if (is_at(status, "node", name)) /* it hears nothing any more */
+                return STEP_DONE;
+        json_array_foreach(ready, i, entry) {
+                const char *service_name = text_at(entry, "");
+                const json_t *service = ctl_service_in(status, service_name);
+
+                if (bool_at(service, "can_failover.possible") &&
+                    !find_by(value_at(service, "nodes"), "node", name))
+                        continue;
+                if (run_waited(r) < SETTLING_MAX && !lacks_spare_vote(status))
+                        return run_wait(r, "service %s cannot fail over yet", service_name);
+                fprintf(stderr,
+                        "failoverctl: warning: service %s may be unable to fail over; run: failoverctl can-failover\n",
+                        service_name);
+        }
+        return STEP_DONE;
+}
+
+static enum ctl_exit tell_end(struct run *r, enum ctl_exit exit_status, const char *text)
+{
+        if (exit_status == CTL_YES && !r->c->options.json && is_for_good(r))
+                printf("now stop failoverd%s on %s\n",
+                       bool_at(r->notes, "has_database") ? " and the database" : "",
+                       text_at(r->notes, "name"));
+        return run_tell_failure(r, exit_status, text);
+}
+
 /* clang-format off */
 static const struct step steps[] = {
         { "remove", "ask the leader, which may still refuse, to remove member {member}", .act = removal_send },
@@ -170,13 +249,14 @@ static const struct step steps[] = {
         { "revoke", "revoke its certificate, if it has one", .applies = is_for_good, .look = removal_look_revoked, .interval = USEC_PER_SEC,
           .leaves = "its certificate may still be valid.\nRepeat this command. If that fails, use \"failoverctl tls revoke\"" },
         { "files",  "remove its block from each node's configuration", .applies = is_for_good, .act = remove_block },
+        { "settle", NULL, .look = look_settled },
 };
 /* clang-format on */
 
-const struct procedure remove_member = { "member-remove",       "member remove {member}",
-                                         STEPS(steps),          .record = RECORD_IN_OWN_FILE,
-                                         .admit = removal_find, .assess = assess,
-                                         .stands = is_removed,  .tell_end = run_tell_failure };
+const struct procedure remove_member = { "member-remove",      "member remove {member}",
+                                         STEPS(steps),         .record = RECORD_IN_OWN_FILE,
+                                         .admit = admit,       .assess = assess,
+                                         .stands = is_removed, .tell_end = tell_end };
 
 enum ctl_exit ctl_remove_member(struct ctl *c)
 {
