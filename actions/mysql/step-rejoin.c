@@ -14,6 +14,7 @@ enum {
 /* for a source to refuse a connected receiver, because it has purged the log that is needed */
 #define REFUSAL_LIMIT (500 * USEC_PER_MSEC)
 #define REFUSAL_LIMIT_FAR (5 * USEC_PER_SEC)
+#define RECEIVER_PAUSE (5 * USEC_PER_SEC)
 #define TIMEOUT (10 * USEC_PER_SEC) /* for a running server to report its role */
 
 static enum progress refuse_primary(struct agent *a, struct step *s)
@@ -202,6 +203,10 @@ static enum progress rejoin_wait(struct agent *a, struct step *s)
                                 s->order.primary.name);
                 return retry(s, REMEDY_REPAIR);
         }
+        /* The server never restarts a receiver after a fatal error, even if the cause has gone. */
+        if (!v->is_receiver_on && v->receiver_error[0] &&
+            instant_until(v->asked, s->notes->followed) >= RECEIVER_PAUSE)
+                return retry(s, REMEDY_FOLLOW);
         return !v->applies && v->applier_error[0] ? apply_again(a, s) : STEP_WAIT;
 }
 
