@@ -58,6 +58,7 @@ static int run_job(void *arg)
                           .environment = a->database->environment,
                           .order = *j->order,
                           .service_settings = a->service.current.has_passed ? a->service.current.texts : NULL,
+                          .service_revision = a->service.current.revision,
                           .sync = &a->sync.wanted,
                           .sync_found = a->sync.found,
                           .found = (struct findings *)j->report->found };

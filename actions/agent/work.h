@@ -78,6 +78,7 @@ struct work {
         const char *passfile; /* the only one to log in with; NULL: see passwords_find() */
         const json_t *
                 service_settings; /* the current ones, once they have passed their trial; or NULL */
+        uint64_t service_revision; /* of those */
         struct memory_guard *guard; /* during memory_guard_run() */
         bool runs_command; /* during work_run_command() */
         struct work_order order;

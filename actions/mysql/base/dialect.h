@@ -22,7 +22,9 @@
         " sql_safe_updates = OFF, sql_select_limit = 18446744073709551615,"                        \
         " max_join_size = 18446744073709551615, group_concat_max_len = 1048576,"                   \
         " @named = get_lock(concat('failoverd.', connection_id()), 0)"                             \
-        " /*M! , max_statement_time = 0, old_passwords = OFF */ /*!80000 , max_execution_time = 0 */"
+        " /*M! , max_statement_time = 0, old_passwords = OFF, idle_transaction_timeout = 0,"       \
+        " idle_readonly_transaction_timeout = 0, idle_write_transaction_timeout = 0 */"            \
+        " /*!80000 , max_execution_time = 0 */"
 
 /* Before a statement with a password. Audit plugins mask it themselves, and so does MySQL's slow log. */
 #define GENERAL_LOG_OFF "SET SESSION sql_log_off = ON"

@@ -10,12 +10,13 @@
 #define BLANKS " \t\r"
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
-/* Options whose variable has another name, on some servers at least. */
+/* Options whose variable has another name, on some servers at least. failoverctl's settings-text.c has them, too. */
 static const struct {
         const char *option, *variable;
 } aliases[] = {
         { "default_time_zone", "time_zone" },
         { "transaction_isolation", "tx_isolation" },
+        { "tmp_table_size", "tmp_memory_table_size" },
 };
 
 const char *service_lines_alias(const char *option)

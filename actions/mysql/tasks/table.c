@@ -59,8 +59,8 @@ const struct task_rule mysql_tasks[] = {
 
         /* A trial goes on beside a clone, whose first start needs its result. */
         { &service_trial_task,  ON_OURS,     FINISH,   FINISH,   FINISH,   FINISH,    START,     false },
-        /* It could undo a checkpoint's settings. */
-        { &service_apply_task,  ON_ANY_ROLE, CANCEL,   FINISH,   CANCEL,   CANCEL,    FINISH,    false },
+        /* It could undo a checkpoint's settings. A step such as follow may wait for the very change that it brings. */
+        { &service_apply_task,  ON_ANY_ROLE, CANCEL,   FINISH,   CANCEL,   CANCEL,    START,     false },
 
         { &environment_task,    ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
 

@@ -117,13 +117,29 @@ json_t *settings_text_parse(const struct settings_form *f, const char *text, uns
         return NULL;
 }
 
-static bool sets(const struct settings_form *f, const char *line, const char *name)
+static bool has_name(const struct settings_form *f, const char *line, const char *name)
 {
         for (line += strspn(line, BLANKS); *name; line++, name++)
                 if (tolower((unsigned char)*line) != tolower((unsigned char)*name) &&
                     !(f->is_option_file && *line == '-' && *name == '_'))
                         return false;
         return strchr(BLANKS "='#\n", *line);
+}
+
+static bool sets(const struct settings_form *f, const char *line, const char *name)
+{
+        /* As in actions/mysql/base/service-lines.c. */
+        static const char *const synonyms[][2] = {
+                { "default_time_zone", "time_zone" },
+                { "transaction_isolation", "tx_isolation" },
+                { "tmp_table_size", "tmp_memory_table_size" },
+        };
+
+        for (size_t i = 0; f->is_option_file && i < sizeof(synonyms) / sizeof(synonyms[0]); i++)
+                if (has_name(f, name, synonyms[i][0]) || has_name(f, name, synonyms[i][1]))
+                        return has_name(f, line, synonyms[i][0]) ||
+                               has_name(f, line, synonyms[i][1]);
+        return has_name(f, line, name);
 }
 
 /* Whether @value is one string in the database's quotes. */

@@ -216,6 +216,14 @@ static enum ctl_exit change(struct edit *e, const struct verb *verb)
 
         x.applies = verb->applies && !c->options.dry_run;
         c->options.dry_run = false; /* the check stores a proposal */
+        /* Only a new revision undoes a SET GLOBAL, which the node may not have noticed yet. */
+        if (strcmp(before, after) == 0 && x.applies && e->form->is_option_file &&
+            strcmp(verb->name, "set") == 0) {
+                if (!c->options.json)
+                        puts("The settings stay the same, and are applied again.");
+                x.wanted = e->wanted;
+                return settings_carry_out(c, x);
+        }
         if (strcmp(before, after) == 0) {
                 drop_draft(e);
                 if (!c->options.json)

@@ -129,3 +129,38 @@ def test_drift_is_named_and_the_command_that_it_names_ends_it(lab):
     wait_until_told(lab.witness, 'completion_type; use "failoverctl settings set"', "status")
     settings(lab, "set", "completion_type=NO_CHAIN")
     wait_until_told(lab.witness, "All is well", "status")
+
+
+@pytest.mark.long
+@pytest.mark.own_lab
+@databases(long=["mariadb"])
+def test_a_time_limit_that_ends_every_statement_can_be_unset(lab):
+    _, standby = lab.wait_whole()
+    settings(lab, "set", "max_statement_time=5")
+    for node in lab.databases():
+        node.sql("SET GLOBAL max_statement_time = 0.000001")
+    lab.witness.ctl("switchover", SERVICE, "--to", standby.name, "--yes", check=False, timeout=120)
+    wait_until_told(lab.witness, "fatal error", "status")
+    settings(lab, "unset", "max_statement_time")
+    assert shown(lab, "max_statement_time") == ["0.000000"] * 2
+    lab.wait_whole()
+
+
+@pytest.mark.long
+@databases(long=["mariadb", "mysql"])
+def test_two_spellings_are_one_setting(lab):
+    settings(lab, "set", "default-time-zone=+01:00")
+    settings(lab, "set", "time_zone=+03:00")
+    assert "+01:00" not in settings(lab)
+    settings(lab, "unset", "default_time_zone")
+    assert shown(lab, "time_zone") == ["SYSTEM"] * 2
+
+
+@pytest.mark.long
+@databases(long=["mariadb", "mysql"])
+def test_setting_the_same_value_again_undoes_a_set_global(lab):
+    settings(lab, "set", "max_connections=500")
+    lab.db1.sql("SET GLOBAL max_connections = 50")
+    settings(lab, "set", "max_connections=500")
+    assert shown(lab, "max_connections") == ["500"] * 2
+    settings(lab, "unset", "max_connections")

@@ -41,6 +41,10 @@ HARMFUL = [
     ("max_connections = 200000", "the server would use"),
     ("max_connections = 12", "must be at least 20"),
     ("max_allowed_packet = 4096", "clones would fail"),
+    ("max_join_size = 1", "must be at least"),
+    ("net_write_timeout = 1", "must be at least 10"),
+    ("binlog_expire_logs_seconds = 5", "must be at least 3600"),
+    ("binlog_expire_logs_seconds = 86400\nexpire_logs_days = 7", "are one setting"),
     ("slow_query_log = maybe", "the server would use OFF"),
     ("sql_mode = NICE", "NICE"),
     ("character_set_server = latin1\ncollation_server = utf8mb4_bin", "is not valid for CHARACTER SET"),
@@ -55,7 +59,8 @@ def test_what_would_harm_a_server_never_reaches_it(w):
     node, agent, _ = w.primary()
     question = "SHOW GLOBAL VARIABLES WHERE variable_name NOT RLIKE '^(gtid|rpl|event_sch)'"
     before = node.sql(question)
-    verdicts = [(lines, complaint, tell(agent, lines)[0]) for lines, complaint in HARMFUL]
+    hasty = ("max_execution_time = 1" if w.is_mysql else "max_statement_time = 0.0001", "must be at least")
+    verdicts = [(lines, complaint, tell(agent, lines)[0]) for lines, complaint in HARMFUL + [hasty]]
     assert not [(lines, error) for lines, complaint, error in verdicts if complaint not in error]
     assert node.sql(question) == before
     assert not {"trial", "service-settings"} & set(os.listdir(node.state))
@@ -110,6 +115,8 @@ def test_minimal_privileges_are_enough(w):
     restart(agent)
     assert node.sql("SELECT @@max_connections, @@global.sql_mode") == "50\tANSI_QUOTES"
     wait_for("the report", lambda: agent.all("settings")[-1]["pending_restart"] == "", poll=0.1)
+    node.sql("SET GLOBAL sql_mode = ''", user="root")
+    assert tell(agent, "max_connections = 50\nsql_mode = ANSI_QUOTES") == ("", "" if w.is_mysql else "sql_mode")
 
 
 @on_both

@@ -1,5 +1,5 @@
 /*
- * Gives the running server the service's settings, once for each version. Later runs only compare, so that an
+ * Gives the running server the service's settings, once for each revision. Later runs only compare, so that an
  * administrator's SET GLOBAL is reported and not undone. What a server cannot take, or failoverd may not set, waits
  * for a restart.
  */
@@ -94,6 +94,16 @@ static bool falls_short(const char *shown, const char *wanted)
                strtold(shown, NULL) < strtold(wanted, NULL) * 0.99L;
 }
 
+/* The value that the server showed after the last revision, if @now differs from it; otherwise NULL. */
+static const char *overridden(const struct applying *x, const char *option,
+                              const struct variable *now)
+{
+        const char *applied = json_string_value(
+                json_object_get(json_object_get(x->note, "values"), option));
+
+        return now->name && applied && strcmp(applied, now->value) != 0 ? applied : NULL;
+}
+
 /* Returns 1 if @option is in force, 0 if it needs a restart, or fails the job. */
 static int put_in_force(const struct applying *x, const char *option)
 {
@@ -110,6 +120,10 @@ static int put_in_force(const struct applying *x, const char *option)
         if (!value || is_same(now.value, value) ||
             persisted_find(x->work, now.name ? now.name : option))
                 return 1;
+        if (overridden(x, option, &now)) {
+                (void)json_object_set_new(changed, option, json_true()); /* it is an object */
+                is_as_started = false;
+        }
         r = now.name ? set_variable(x, &(struct variable){ now.name, value }) : 0;
         if (r <= 0)
                 return r < 0 ? r : is_as_started;
@@ -221,20 +235,20 @@ static int apply_version(struct applying *x, const char *lines)
 
 static int check_overrides(const struct applying *x)
 {
-        const json_t *values = json_object_get(x->note, "values");
         struct variable now = { 0 };
         const char *option;
         json_t *value;
 
         json_object_foreach(x->wanted, option, value) {
-                const char *applied = json_string_value(json_object_get(values, option));
+                const char *applied;
 
                 TRY(read_variable(x, option, &now));
                 if (now.name && persisted_find(x->work, now.name))
                         return work_fail(x->work,
                                          "SET PERSIST overrides %s; run there: RESET PERSIST %s",
                                          now.name, now.name);
-                if (now.name && applied && strcmp(applied, now.value) != 0)
+                applied = overridden(x, option, &now);
+                if (applied)
                         return work_fail(x->work,
                                          "SET GLOBAL overrides %s; set it back there to %s",
                                          now.name, applied[0] ? applied : "''");
@@ -256,10 +270,12 @@ static json_t *load_note(const struct work *w)
         return json_incref(note);
 }
 
-/* The lines, and which of them SET PERSIST holds back: they are applied anew once it no longer does. */
+/* The revision, its lines, and which of them SET PERSIST holds back: they are applied anew once it no longer does. */
 static const char *describe_version(const struct applying *x)
 {
-        const char *text = service_text(x->work->service_settings, SERVICE_SECTION), *option;
+        const char *text = work_text("# %llu\n%s", (unsigned long long)x->work->service_revision,
+                                     service_text(x->work->service_settings, SERVICE_SECTION));
+        const char *option;
         json_t *value;
 
         json_object_foreach(x->wanted, option, value)

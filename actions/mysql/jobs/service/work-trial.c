@@ -31,14 +31,22 @@
 #define ROUNDED (UINT64_C(1) << 20) /* from here on, a server may round a number to its blocks */
 
 /* clang-format off */
+/* Replication and the copying programs have sessions in which failoverd cannot lift a limit. */
 static const struct {
-        const char *name;
-        uint64_t least;
+        const char *names;
+        unsigned least;
+        bool is_off_at_zero;
         const char *why;
 } floors[] = {
-        { "max_connections",      20,      "failoverd and the standbys could not log in" },
-        { "max_user_connections", 20,      "failoverd and the standbys could not log in" },
-        { "max_allowed_packet",   2 << 20, "clones would fail" },
+        { "max_?(user_)connections",    20,      true,  "failoverd and the standbys could not log in" },
+        { "max_allowed_packet",         2 << 20, false, "clones would fail" },
+        { "max_statement_time",         1,       true,  "a standby's queries could be ended when it connects" },
+        { "max_execution_time",         1000,    true,  "a standby's queries could be ended when it connects" },
+        { "max_join_size",              100000,  false, "the queries of standbys and clones could be refused" },
+        { "net_@(read|write)_timeout",  10,      false, "a short stall would end replication or a clone" },
+        { "?(innodb_)lock_wait_timeout", 1,      false, "any lock could stop replication or a change of master" },
+        { "binlog_expire_logs_seconds", 3600,    true,  "a standby would need a clone after a short absence" },
+        { "expire_logs_days",           1,       true,  "a standby would need a clone after a short absence" },
 };
 
 static const char *const isolation[] = {
@@ -123,6 +131,16 @@ static int check_time_zone(struct work *w, const char *zone)
         return sql_run(w, m, "SET SESSION time_zone = %s", quoted);
 }
 
+static int check_floor(struct work *w, const char *name, double value)
+{
+        for (size_t i = 0; i < sizeof(floors) / sizeof(floors[0]); i++)
+                if (is(name, floors[i].names) && value < floors[i].least &&
+                    (value > 0 || !floors[i].is_off_at_zero))
+                        return work_fail(w, "%s must be at least %u, or %s", name, floors[i].least,
+                                         floors[i].why);
+        return 0;
+}
+
 static int check_value(struct work *w, const struct trial *t, const char *name)
 {
         const char *given = service_text(t->settings, name),
@@ -132,11 +150,7 @@ static int check_value(struct work *w, const struct trial *t, const char *name)
                 return work_fail(w, "this server has no option %s", name);
         if (!is_taken(given, listed))
                 return work_fail(w, "the server would use %s for %s, not %s", listed, name, given);
-        for (size_t i = 0; i < sizeof(floors) / sizeof(floors[0]); i++)
-                if (strcmp(name, floors[i].name) == 0 && number_of(listed) > 0 &&
-                    number_of(listed) < floors[i].least)
-                        return work_fail(w, "%s must be at least %llu, or %s", name,
-                                         (unsigned long long)floors[i].least, floors[i].why);
+        TRY(check_floor(w, name, strtod(listed, NULL)));
         if (is(name, REDO_LOG))
                 return check_room(w, name, number_of(listed));
         return strcmp(name, "default_time_zone") == 0 ? check_time_zone(w, listed) : 0;
@@ -304,6 +318,11 @@ int work_service_trial(struct work *w)
                 return -EINVAL;
         json_object_foreach(settings, name, value)
                 TRY(check_name(w, name));
+        if (json_object_get(settings, "expire_logs_days") &&
+            json_object_get(settings, "binlog_expire_logs_seconds"))
+                return work_fail(
+                        w,
+                        "expire_logs_days and binlog_expire_logs_seconds are one setting; unset one of them");
         if (json_object_size(settings) == 0 || kept_are(w, lines))
                 return 0;
         r = memory_guard_run(w, try, &t);
