@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "daemon/api/auth/gate.h"
+#include "daemon/api/etcd/members.h"
 #include "daemon/api/handlers.h"
 #include "daemon/base/journal.h"
 #include "daemon/engine/joining.h"
@@ -106,6 +107,19 @@ static void certify(struct api *a, struct http_request *r, const struct member *
                                  "ca_key", b.ca_key));
 }
 
+/* A new object, whose keys are the members that have a machine. */
+static json_t *joined_members(const struct api *a)
+{
+        struct api_member members[MEMBERS_MAX];
+        size_t n = api_members(a, members);
+        json_t *names = json_object();
+
+        for (size_t i = 0; i < n; i++)
+                if (members[i].has_started)
+                        (void)json_object_set_new(names, members[i].member.name, json_true());
+        return names;
+}
+
 /* The machine tests itself against this before it uses its token up. */
 static void preview(struct api *a, struct http_request *r, const char *name)
 {
@@ -119,7 +133,8 @@ static void preview(struct api *a, struct http_request *r, const char *name)
         plan = json_load_file(path, 0, NULL);
         if (plan)
                 api_reply_json(r, HTTP_OK,
-                               json_pack("{s:o, s:I}", "plan", plan, "time_ms",
+                               json_pack("{s:o, s:o, s:I}", "plan", plan, "joined",
+                                         joined_members(a), "time_ms",
                                          (json_int_t)(clock_wall() / USEC_PER_MSEC)));
         else
                 api_reply_error(r, 409, "no guided set-up is under way on %s", a->conf->node.name);

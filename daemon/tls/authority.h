@@ -66,6 +66,8 @@ bool tls_invitation_is_open(const struct conf *conf, const struct tls_invitation
 /* Uses it up, except for who comes again with the same @claim. With "", nobody can. */
 bool tls_invitation_redeem(const struct conf *conf, const struct tls_invitation *i,
                            const char *claim);
+/* Ends the invitation of @name, if there is one. */
+void tls_invitation_withdraw(const struct conf *conf, const char *name);
 int tls_secret_make(char ret[static TLS_SECRET_SIZE], char problem[static TLS_PROBLEM_SIZE]);
 
 /* enrolment.c */

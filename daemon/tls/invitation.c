@@ -149,3 +149,11 @@ bool tls_invitation_redeem(const struct conf *conf, const struct tls_invitation 
                 return true;
         return unlink(path) == 0;
 }
+
+void tls_invitation_withdraw(const struct conf *conf, const char *name)
+{
+        char path[PATH_MAX];
+
+        if (tls_is_invited(conf, name))
+                (void)unlink(path_of(conf, name, path)); /* or it expires */
+}

@@ -29,6 +29,15 @@ def refusal(machine, *words):
     return said
 
 
+def join_again(machine, lines):
+    """A former member does as its line's refusal says."""
+    said = refusal(machine, *lines[machine.name].split())
+    assert "files of an earlier member" in said, said
+    machine.run("sh", "-ec", said.splitlines()[-1])
+    machine.run("sh", "-ec", "ls /etc/failoverd/old-*/failoverd.conf /var/lib/failoverd.old-*/raft")
+    return join(machine, lines)
+
+
 def holder(machine, service=SERVICE):
     return next(s["holder"] for s in status(machine)["services"] if s["name"] == service)
 
@@ -47,8 +56,16 @@ def test_a_node_is_added_although_each_step_is_interrupted(machines):
         assert "virtual IP" in refusal(lab.db2, *invite[:4], ADDRESS)
         assert "has joined already" in refusal(lab.db2, *invite[:3], "db1", db3.address)
         assert "dry run" in refusal(lab.db2, *invite, "--dry-run")
+        withdrawn = []
+        for inviter, address in (lab.db1, db3.address), (lab.db2, "10.0.0.44"):
+            withdrawn.append(lines_of(inviter, *invite[1:4], address)["db3"])
+            lab.db2.run("failoverctl", "member", "remove", "db3", "--yes")
         steps, said = interrupt_at_each_step(lab.db2, invite)
         lines = lines_in(said)
+        for line in withdrawn:
+            assert line != lines["db3"] and "has been used" in refusal(db3, *line.split())
+        lab.db2.run("systemctl", "restart", "failoverd")
+        wait_for("its return", lambda: status(lab.db2)["raft"]["current"], poll=0.2)
         assert steps and lines == lines_of(lab.db2, *invite[1:-1])
         words = lines["db3"].split()
 
@@ -70,9 +87,21 @@ def test_a_node_is_added_although_each_step_is_interrupted(machines):
         lines = lines_of(lab.db2, *invite[1:-1])
         words = lines["db3"].split()
 
+        unused = lines_of(lab.db1, *invite[1:-1])["db3"].split()
+        assert "still the member db2" in refusal(lab.db2, *words)
         steps, said = interrupt_at_each_step(db3, [*words, "--replace-data"])
         assert "clone" in steps and "db3 has joined" in said
         assert "db3 has joined" in join(db3, lines)
+        check_well(*lab.machines.values())
+
+        # The machine is removed, and returns.
+        db3.run("systemctl", "stop", "failoverd")
+        assert "still the member db3" in refusal(db3, *unused)
+        lab.db2.run("failoverctl", "member", "remove", "db3", "--yes")
+        assert "needs a new line" in refusal(db3, *words)
+        lines = lines_of(lab.db2, *invite[1:-1])
+        assert "does not vouch" in refusal(db3, *words[:-1], lines["db3"].split()[-1][:-32] + 32 * "0")
+        assert "db3 has joined" in join_again(db3, lines)
         check_well(*lab.machines.values())
 
     db3.run("grep", "-q", "of db3", "/var/lib/postgresql/%s/main.before-failoverd/%s" % (POSTGRESQL, table))
@@ -85,10 +114,10 @@ def test_a_node_is_added_although_each_step_is_interrupted(machines):
     lab.db1.run("systemctl", "stop", "failoverd")
     assert "witness" in members_in_files(lab.db1)
     lab.db2.run("failoverctl", "member", "remove", "witness", "--yes")
-    lab.witness.run("sh", "-ec", EMPTY_DISK)
+    lab.witness.run("systemctl", "stop", "failoverd")
     lab.db1.run("systemctl", "start", "failoverd")
     check_well(lab.db1, lab.db2, db3)
-    join(lab.witness, lines_of(db3, "member", "invite", "witness", lab.witness.address, "observer"))
+    join_again(lab.witness, lines_of(db3, "member", "invite", "witness", lab.witness.address, "observer"))
     lab.db1.run("failoverctl", "wait", "well", "--timeout", "120s", timeout=200)
     assert "role=observer votes=false state=up" in lab.db1.run("failoverctl", "member", "list")
 
@@ -105,9 +134,11 @@ def test_a_dead_master_and_a_dead_witness_are_replaced(machines):
 
     with undisturbed(client):
         assert "--yes" in refusal(lab.db2, *replace[:-1])
-        steps, said = interrupt_at_each_step(lab.db2, replace, signal.SIGKILL)
-        lines = lines_in(said)
-        assert steps and lines == lines_of(lab.db2, *replace[1:-1])
+        mistaken = [*replace[:4], "10.0.0.44", "--yes"]
+        steps, said = interrupt_at_each_step(lab.db2, mistaken, signal.SIGKILL)
+        assert steps and lines_in(said) == lines_of(lab.db2, *mistaken[1:-1])
+        lines = lines_of(lab.db2, *replace[1:-1])
+        assert lines != lines_in(said) and "has been used" in refusal(successor, *lines_in(said)["db1"].split())
         assert "db1 has joined" in successor.run(*lines["db1"].split(), timeout=300)
         check_well(lab.db2, successor, lab.witness)
         assert "db1 is alive" in refusal(lab.db2, *replace)
@@ -181,6 +212,32 @@ def test_an_address_is_added_but_not_without_a_spare_vote_or_after_its_removal(m
     lab.witness.run("systemctl", "stop", "failoverd")
     wait_for("its absence", lambda: not all(member["up"] for member in status(lab.db1)["members"]), poll=0.2)
     assert "would have no quorum" in refusal(lab.db1, "failoverctl", "add", "other", *add[2:], "--yes")
+
+
+def test_an_added_service_is_not_changed_until_each_node_has_it(machines):
+    lab = machines
+    for machine in lab.machines.values():
+        lab.install(machine)
+    lines = lines_of(lab.db1, "setup", *OTHERS, "--database", "none", "--vip", ADDRESS)
+    join(lab.witness, lines)
+    join(lab.db2, lines)
+    wait_for("the end of its unit", lambda: "failoverd-setup" not in lab.db1.run("systemctl"), poll=0.2)
+    db3 = spare(lab, "db3", "10.0.0.4", postgresql=False)
+    invitation = lines_of(lab.db1, "member", "invite", "db3", db3.address)
+    lines = lines_of(lab.db1, "add", "web", "--database", "none", "--vip", SECOND_ADDRESS)
+    change = ["failoverctl", "config", "set", "web.ttl=8s"]
+
+    assert "yet to be run on db2, witness, db3," in lab.db1.run(*change, check=False)
+    said = lab.db1.run(*change, "--force", "--dry-run")
+    assert "has passed the check" in said, said
+    assert "yet to be run on witness, db3." in join(lab.db2, lines)
+    said = join(lab.witness, lines)
+    assert "yet to be run on db3." in said and "no failover" not in said, said
+    assert '"failoverctl add web" on db1 prints it' in join(db3, invitation)
+    assert "yet to be run on db3," in refusal(lab.db2, *change)
+    assert "can fail over" in join(db3, lines)
+    assert lab.db2.run(*change, timeout=200).count(": applied") == 4
+    check_well(*lab.machines.values())
 
 
 @pytest.fixture(params=["mariadb", "mysql"])

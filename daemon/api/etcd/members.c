@@ -9,6 +9,7 @@
 
 #include "daemon/api/etcd/members.h"
 #include "daemon/api/handlers.h"
+#include "daemon/tls/authority.h"
 #include "election/base/memory.h"
 #include "election/base/status/conditions.h"
 #include "election/base/words.h"
@@ -99,8 +100,13 @@ void api_members_changed(struct api *a)
         size_t n = api_members(a, members);
         uint64_t ids[MEMBERS_MAX];
 
-        for (size_t i = 0; i < n; i++)
+        for (size_t i = 0; i < n; i++) {
                 ids[i] = members[i].etcd_id;
+                /* An invitation that is older than the member was made for a removed one of that name. */
+                if (past->n_listed > 0 && !members[i].has_started &&
+                    !has_id(past->listed, past->n_listed, ids[i]))
+                        tls_invitation_withdraw(a->conf, members[i].member.name);
+        }
         for (size_t i = 0; i < past->n_listed; i++) {
                 if (!has_id(ids, n, past->listed[i]))
                         past->removed[past->n_removed++ % API_REMOVED_MAX] = past->listed[i];

@@ -4,7 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "conf/edit.h"
 #include "daemon/failoverctl/config/internal.h"
+#include "daemon/failoverctl/setup/setup.h"
 #include "daemon/problems/problems.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"
@@ -244,6 +246,41 @@ static enum ctl_exit check_commits_go_on(const struct command *x)
 
 /* --- Carrying them out */
 
+/* A node skips the options of a block that it lacks, and a later "failoverctl add" would give it the defaults. */
+static enum ctl_exit need_services(const struct command *x)
+{
+        char service[CONF_NAME_SIZE], names[SETUP_NAMES_SIZE];
+        const char *name;
+        json_t *value;
+
+        json_object_foreach(x->edits, name, value) {
+                if (strncmp(name, "service.", strlen("service.")) != 0)
+                        continue;
+                words_print(service, sizeof(service), "%s", name + strlen("service."));
+                /* A service's name may have dots, and so may the rest. */
+                for (char *dot; (dot = strrchr(service, '.'));) {
+                        *dot = '\0';
+                        if (setup_name_lacking(x->c, service, names))
+                                return ctl_fail(
+                                        x->c, CTL_REFUSED,
+                                        "the line of \"failoverctl add %s\" has yet to be run on %s, which would miss this change (--force goes on anyway)",
+                                        service, names);
+                }
+        }
+        return CTL_YES;
+}
+
+static bool skips_any(const struct command *x, const json_t *node)
+{
+        const char *name;
+        json_t *value;
+
+        json_object_foreach(x->edits, name, value)
+                if (!change_value_on(node, name))
+                        return true;
+        return false;
+}
+
 static void print_nodes(const struct command *x)
 {
         const json_t *node;
@@ -254,7 +291,8 @@ static void print_nodes(const struct command *x)
                        !bool_at(node, "up") ? "is down, and gets the change when it is back"
                        : bool_at(node, "restart_due")
                                ? "restarts its engine when all members are up"
-                               : "applied");
+                       : skips_any(x, node) ? "has skipped the options of blocks that it lacks"
+                                            : "applied");
 }
 
 static void drop_draft(struct command *x)
@@ -309,6 +347,8 @@ static enum ctl_exit carry_out(struct command *x)
         const char *nothing = x->undoes ? "The last change is undone already."
                                         : "There is nothing to change.";
 
+        if (!x->c->options.force)
+                CTL_TRY(need_services(x));
         if (is_needed)
                 CTL_TRY(store(x));
         drop_draft(x);

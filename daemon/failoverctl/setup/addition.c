@@ -13,6 +13,7 @@
 
 #define PLAN_URL "/v2/keys/_failoverd-plan-"
 #define REMOVED_URL "/v2/keys/_failoverd/removed/"
+#define SERVICE_BLOCK "service."
 #define TURN_URL "/v2/keys/_failoverd-restarting"
 #define TURN_SECONDS "60" /* for a command that is killed */
 #define LAST_VOTE                                                                                  \
@@ -153,6 +154,77 @@ enum ctl_exit setup_fetch_addition(struct setup *s, const char *token)
                 return ctl_fail(s->c, CTL_REFUSED, "the plan of %s has no line for %s",
                                 s->plan.first, s->own.node);
         return CTL_YES;
+}
+
+/* --- Who lacks a service. Each member reports its files; members need not have one that was configured by hand. */
+
+/* A new object, or NULL if @service was not added by the command. Only good for messages: no line vouches for it. */
+static json_t *peek_at_plan(struct ctl *c, const char *service)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        char url[CTL_URL_SIZE] = PLAN_URL;
+
+        ctl_url_append(url, service, false);
+        ctl_ask(c, &(struct ctl_question){ .path = url }, &a);
+        return json_loads(text_at(a.body, "node.value"), 0, NULL);
+}
+
+static bool lacks(const json_t *report, const json_t *plan)
+{
+        char block[sizeof(SERVICE_BLOCK) + NAME_SIZE];
+
+        words_print(block, sizeof(block), SERVICE_BLOCK "%s", text_at(plan, "service"));
+        if (has_value(report, "blocks"))
+                return !json_object_get(value_at(report, "blocks"), block);
+        /* It was invited before, and has not come yet. */
+        return !has_value(report, "version") &&
+               find_by(value_at(plan, "members"), "name", text_at(report, "node"));
+}
+
+bool setup_name_lacking(struct ctl *c, const char *service, char ret[static SETUP_NAMES_SIZE])
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        json_auto_t *plan = peek_at_plan(c, service);
+        const json_t *report;
+        size_t i;
+
+        ret[0] = '\0';
+        if (!plan)
+                return false;
+        ctl_ask(c, &(struct ctl_question){ .path = "/v1/config" }, &a);
+        json_array_foreach(value_at(a.body, "nodes"), i, report) {
+                size_t at = strlen(ret);
+
+                if (lacks(report, plan))
+                        words_print(ret + at, SETUP_NAMES_SIZE - at, "%s%s", at ? ", " : "",
+                                    text_at(report, "node"));
+        }
+        return ret[0];
+}
+
+void setup_tell_lacked(struct host *h)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        json_auto_t *blocks = json_object();
+        const json_t *report, *kind;
+        const char *block;
+        size_t i;
+
+        ctl_ask(h->c, &(struct ctl_question){ .path = "/v1/config" }, &a);
+        json_array_foreach(value_at(a.body, "nodes"), i, report)
+                (void)json_object_update(blocks, value_at(report, "blocks")); /* it may have none */
+        json_object_foreach(blocks, block, kind) {
+                char name[NAME_SIZE];
+                const json_t *plan;
+
+                if (sscanf(block, SERVICE_BLOCK "%63s", name) != 1 ||
+                    conf_service_by_name(h->c->conf, name))
+                        continue;
+                plan = host_keep(h, peek_at_plan(h->c, name));
+                if (plan)
+                        printf("This node lacks the service %s. Run its line here too; \"failoverctl add %s\" on %s prints it.\n",
+                               name, name, text_at(plan, "first"));
+        }
 }
 
 /* --- The restart. The lines may be run on all nodes at once, so they take turns. */

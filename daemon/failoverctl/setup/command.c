@@ -147,8 +147,8 @@ static void print_state(const struct setup *s, json_t *lines)
                 printf("\nThe rest goes on in the background; see \"journalctl -u " SETUP_UNIT
                        "\".\n");
         } else if (s->missing[0]) {
-                printf("\n%s has joined. There is no failover until the printed line has been run on %s.\n",
-                       node, s->missing);
+                printf("\n%s has joined. The printed line has yet to be run on %s.\n", node,
+                       s->missing);
         } else if (s->is_protected && s->added) {
                 printf("\n%s has joined, and %s can fail over.\n", node, s->added);
         } else if (s->is_protected) {

@@ -88,7 +88,7 @@ enum ctl_exit setup_preview(struct host *h, const struct tls_invitation *invitat
                                : ctl_fail(h->c, CTL_NO, "%s", problem);
         after_ms = (int64_t)(clock_wall() / USEC_PER_MSEC);
         theirs_ms = integer_at(host_keep(h, answer), "time_ms");
-        *ret = (struct setup_preview){ value_at(answer, "plan"),
+        *ret = (struct setup_preview){ value_at(answer, "plan"), value_at(answer, "joined"),
                                        theirs_ms < before_ms  ? before_ms - theirs_ms
                                        : theirs_ms > after_ms ? after_ms - theirs_ms
                                                               : 0 };

@@ -56,7 +56,7 @@ struct setup {
         bool is_newcomer; /* one of the services of an invited machine, whose configuration is given */
 
         /* What a joining machine sees at its end. */
-        const char *missing; /* the members that are not up */
+        const char *missing; /* the members that have yet to run their line */
         bool is_protected;
 };
 
@@ -205,6 +205,7 @@ struct config_member *setup_members_of(struct host *h, const json_t *status);
 
 struct setup_preview {
         const json_t *plan;
+        const json_t *joined; /* its keys are the members that have a machine */
         int64_t offset_ms; /* how far our clock is ahead of the other machine's, at least */
 };
 
@@ -261,11 +262,13 @@ enum ctl_exit setup_examine_cluster(struct setup *s);
 enum ctl_exit setup_publish_addition(struct setup *s, json_t *tokens);
 /* Gets the plan for which @token vouches. */
 enum ctl_exit setup_fetch_addition(struct setup *s, const char *token);
+/* Prints a line for each added service that this node lacks. */
+void setup_tell_lacked(struct host *h);
 /* The step that restarts failoverd, on one node at a time. */
 enum step_state setup_look_at_restart(struct run *r);
 enum ctl_exit setup_restart(struct run *r);
 
-/* --- welcome.c, newcomer.c, sealing.c: a further member. */
+/* --- welcome.c, newcomer.c, former.c, sealing.c: a further member. */
 
 struct welcome_service {
         struct welcome_service *next;
@@ -294,6 +297,10 @@ bool welcome_token_parse(const char *token, struct tls_invitation *ret,
 const char *setup_seal(struct host *h, const json_t *plain, const char key[static TLS_SECRET_SIZE]);
 /* NULL unless it was sealed with @key. */
 json_t *setup_unseal(struct host *h, const json_t *sealed, const char key[static TLS_SECRET_SIZE]);
+/* Refuses a good line on a machine that has a member's configuration, and says how it can begin anew if it is none now. */
+enum ctl_exit setup_refuse_former(struct host *h, const struct setup_preview *preview);
+/* Whether failoverd runs here, as a member that is in touch with its cluster. */
+bool setup_is_in_cluster(struct ctl *c);
 /* Whether "failoverctl setup" is about an invitation: by its @token, which may be NULL, or else by what has begun here. */
 bool setup_is_invited(const struct ctl *c, const char *token);
 enum ctl_exit setup_arrive(struct host *h, const char *token);

@@ -211,7 +211,6 @@ static enum ctl_exit start(struct run *r)
         struct newcomer *n = newcomer_of(r);
 
         n->is_bound = n->is_released = true;
-        n->token = "";
         n->welcome.secrets = n->welcome.configuration = NULL;
         CTL_TRY(save(n));
         return unit_start_daemon(r->c);
@@ -320,30 +319,28 @@ const struct procedure setup_newcomer = {
 
 /* --- The tests before the first change */
 
-static enum ctl_exit fetch(struct newcomer *n, const char *token, struct welcome *ret)
+/* Fills in the welcome, the node and the token. */
+static enum ctl_exit fetch(struct newcomer *n, const char *token, struct setup_preview *ret)
 {
         struct ctl *c = n->host->c;
         struct tls_invitation invitation;
-        struct setup_preview preview;
         char key[TLS_SECRET_SIZE];
-        struct setup s = setup_for(n, NULL);
         const json_t *opened;
 
         must_succeed(welcome_token_parse(token, &invitation, key));
-        CTL_TRY(setup_preview(n->host, &invitation, NEW_LINE, &preview));
-        opened = setup_unseal(n->host, preview.plan, key);
+        CTL_TRY(setup_preview(n->host, &invitation, NEW_LINE, ret));
+        opened = setup_unseal(n->host, ret->plan, key);
         if (!opened)
                 return ctl_fail(c, CTL_REFUSED,
                                 "this line does not vouch for what was sent. " NEW_LINE);
-        fields_read(n->host, welcome_fields, opened, ret);
-        for (const struct welcome_service *ws = ret->services; ws; ws = ws->next)
+        fields_read(n->host, welcome_fields, opened, &n->welcome);
+        for (const struct welcome_service *ws = n->welcome.services; ws; ws = ws->next)
                 if (ws->plan.database && !setup_kind_find(ws->plan.database->kind))
                         return ctl_fail(c, CTL_NO, "install the same version of failoverd as on %s",
-                                        ret->inviter);
+                                        n->welcome.inviter);
         n->node = host_text(n->host, invitation.name);
         n->token = host_text(n->host, token);
-        s.plan.first = ret->inviter;
-        return setup_examine_clock(&s, &preview);
+        return CTL_YES;
 }
 
 static enum ctl_exit examine_files(struct newcomer *n)
@@ -414,10 +411,11 @@ static enum ctl_exit examine_service(struct newcomer *n, struct welcome_service 
         return CTL_YES;
 }
 
-static enum ctl_exit examine(struct newcomer *n)
+static enum ctl_exit examine(struct newcomer *n, const struct setup_preview *preview)
 {
         struct setup bare = setup_for(n, NULL);
 
+        CTL_TRY(setup_examine_clock(&bare, preview));
         CTL_TRY(examine_files(n));
         if (!n->welcome.services)
                 CTL_TRY(setup_examine_service(&bare));
@@ -446,6 +444,7 @@ static void tell_result(const struct newcomer *n)
                         printf("The database of %s has an agent of your own, and is left to you.\n",
                                s->name);
         }
+        setup_tell_lacked(n->host);
         if (conf->n_fences > 0)
                 printf("See that every node has the right fence block for %s, with its secrets.\n",
                        n->node);
@@ -457,6 +456,11 @@ static enum ctl_exit go_on(struct newcomer *n)
 
         if (!n->is_finished)
                 CTL_TRY(setup_run_procedure(c, &setup_newcomer, n->node, n));
+        else if (!setup_is_in_cluster(c))
+                return ctl_fail(
+                        c, CTL_NO,
+                        "%s was set up before, but is not in touch with the cluster; see \"failoverctl status\". If it was removed, it needs a new line from \"failoverctl member invite\"",
+                        n->node);
         if (c->options.dry_run)
                 return CTL_YES;
         n->is_finished = true;
@@ -468,10 +472,14 @@ static enum ctl_exit go_on(struct newcomer *n)
 static enum ctl_exit begin(struct newcomer *n, const char *token)
 {
         struct ctl *c = n->host->c;
+        struct setup_preview preview;
 
         fields_read(n->host, fields, NULL, n);
-        CTL_TRY(fetch(n, token, &n->welcome));
-        CTL_TRY(examine(n));
+        CTL_TRY(fetch(n, token, &preview));
+        if (file_exists(c->options.config) && ctl_find_endpoints(c) == CTL_YES && c->conf &&
+            !c->is_config_refused)
+                return setup_refuse_former(n->host, &preview);
+        CTL_TRY(examine(n, &preview));
         if (c->options.dry_run)
                 return go_on(n);
         if (!c->options.json) {
@@ -489,6 +497,10 @@ static enum ctl_exit discard(struct newcomer *n)
 {
         struct ctl *c = n->host->c;
 
+        if (n->is_finished)
+                return ctl_fail(
+                        c, CTL_REFUSED,
+                        "this machine has joined, so there is nothing to discard. Once it is removed, a new line from \"failoverctl member invite\" says how to begin anew");
         if (n->is_bound || c->options.dry_run)
                 return ctl_fail(
                         c, CTL_REFUSED, "%s",
@@ -513,25 +525,19 @@ static enum ctl_exit discard(struct newcomer *n)
 static enum ctl_exit resume(struct newcomer *n, const char *token)
 {
         struct ctl *c = n->host->c;
-        struct tls_invitation invitation;
-        char key[TLS_SECRET_SIZE];
-        struct welcome newer = { .membership = "" };
 
-        if (token && welcome_token_parse(token, &invitation, key) &&
-            !streq(invitation.name, n->node))
-                return ctl_fail(c, CTL_REFUSED,
-                                "this line is for %s, but this machine is set up as %s",
-                                invitation.name, n->node);
         CTL_TRY(n->is_released ? ctl_find_endpoints(c)
                                : config_try_files(n->host, n->welcome.configuration));
         if (c->options.discard)
                 return discard(n);
-        /* The first line has expired before it was used. */
-        if (token && !streq(token, n->token) && !setup_has_certificate(c->conf)) {
-                CTL_TRY(fetch(n, token, &newer));
-                n->welcome.membership = newer.membership;
-        }
-        return go_on(n);
+        if (!token || streq(token, n->token))
+                return go_on(n);
+        /* Another line may be for another member of that name, so nothing of the first one is used. */
+        if (!n->is_bound && setup_has_certificate(c->conf))
+                return ctl_fail(
+                        c, CTL_REFUSED,
+                        "a set-up with another line has begun here; finish it with \"failoverctl setup\", or take it back with --discard");
+        return begin(n, token);
 }
 
 bool setup_is_invited(const struct ctl *c, const char *token)

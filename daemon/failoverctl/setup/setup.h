@@ -31,6 +31,13 @@ enum ctl_exit setup_enrol(struct ctl *c, const struct tls_invitation *invitation
  */
 enum ctl_exit setup_write_password(struct ctl *c, const struct conf_service *service);
 
+/* --- addition.c */
+
+enum { SETUP_NAMES_SIZE = MEMBERS_MAX * (NAME_SIZE + 2) };
+
+/* Names the members that have yet to run their line of "failoverctl add" for @service. False if there are none. */
+bool setup_name_lacking(struct ctl *c, const char *service, char ret[static SETUP_NAMES_SIZE]);
+
 /* --- welcome.c: what a running cluster tells a new machine. */
 
 struct setup_guest {
@@ -45,5 +52,5 @@ enum ctl_exit setup_may_welcome(struct host *h, const struct setup_guest *guest)
 enum ctl_exit setup_may_admit(struct host *h);
 /* Creates the accounts that MariaDB and MySQL need for the present members, where their agent may not. */
 enum ctl_exit setup_admit(struct host *h);
-/* Prints the line for root on the new machine. One that was printed before stays good. */
+/* Prints the line for root on the new machine. One that was printed for the same member stays good. */
 enum ctl_exit setup_welcome(struct host *h, const struct setup_guest *guest);

@@ -6,6 +6,7 @@
  * second database node has passed its tests. From then until it can be cloned, a key tells the others to wait, or why
  * they wait in vain.
  */
+#include "daemon/failoverctl/config/config.h"
 #include "daemon/failoverctl/machine/disown.h"
 #include "daemon/failoverctl/setup/internal.h"
 #include "daemon/problems/problems.h"
@@ -23,7 +24,7 @@
 #define CLONING_MAX (HOURS(24) * 7)
 #define IDLE .interval = (300 * USEC_PER_MSEC) /* for waits that can take hours */
 #define PROTECTION_TIMEOUT MINUTES(1)
-#define REPORTS_MAX (10 * USEC_PER_SEC)
+#define REPORTS_MAX (4 * USEC_PER_SEC)
 
 /*
  * A row has its name in the record, its line for the operator, to whom it applies, what it waits for, and what it does:
@@ -44,7 +45,7 @@ static step_look look_at_front, look_for_quorum, look_for_second_database, look_
         look_for_protection;
 static step_act write_configuration, found, write_secrets, make_accounts, start, add_token,
         bind_service, ask_others_to_wait, bootstrap, complete, let_others_clone, become_strict,
-        enrol, release, move_data, clone;
+        enrol, release, move_data, clone, survey;
 
 static const char *ask_stage(struct run *r, const char *node);
 
@@ -92,6 +93,7 @@ static const struct step joining_steps[] = {
           .look = look_for_copy, .act = clone, .limit = CLONING_MAX },
         { "stream",    "wait until the database here is a standby", .applies = has_database, .look = look_for_stream, .limit = MINUTES(10) },
         { "complete",  "turn TLS on in the database", .applies = needs_completion, .act = complete },
+        { "survey",    NULL, .applies = adds, .act = survey },
         { "protect",   NULL, .look = look_for_protection, .limit = 2 * PROTECTION_TIMEOUT },
 };
 /* clang-format on */
@@ -591,20 +593,36 @@ static enum step_state look_for_stream(struct run *r)
         return setup_look_for_stream(r, r->service);
 }
 
+/* A change without edits has each member report its files. Only the last words depend on that. */
+static enum ctl_exit survey(struct run *r)
+{
+        json_auto_t *edits = json_object();
+        const bool is_json = r->c->options.json;
+
+        r->c->options.json = false; /* the command prints its own object */
+        (void)cluster_config_apply(r->c, edits); /* it complains */
+        r->c->options.json = is_json;
+        return CTL_YES;
+}
+
 /* The last machine sees the result. If that is not good, its last words point to "status". */
 static enum step_state look_for_protection(struct run *r)
 {
         struct setup *s = setup_of(r);
-        char missing[PROBLEM_TEXT_SIZE];
+        char missing[PROBLEM_TEXT_SIZE + SETUP_NAMES_SIZE];
 
         (void)run_fetch(r); /* or nothing is well */
-        (void)count_up(r, true, missing); /* the names are enough */
+        /* The names are enough. */
+        if (adds(r))
+                (void)setup_name_lacking(r->c, s->added, missing);
+        else
+                (void)count_up(r, true, missing);
         s->missing = host_text(s->host, missing);
         s->is_protected = bool_at(r->service, "can_failover.possible") &&
                           (!s->kind || bool_at(r->service, "possible_loss.promised")) &&
                           (!wants_strict(r) || is_at(r->service, "replication.mode", "strict"));
 
-        /* A member that has just restarted has yet to hear the others' reports. */
+        /* A member that has just restarted, like this one, has yet to report its files. */
         if (adds(r) && missing[0] && run_waited(r) < REPORTS_MAX)
                 return run_wait(r, "there is no report from %s", missing);
         if (s->is_protected || missing[0] || ctl_time_until(r->deadline) < PROTECTION_TIMEOUT)
