@@ -39,9 +39,10 @@ static struct conf_draft *read_draft(const struct tempdir *t, const char *dropin
 /* With ' for ". */
 static int edit(struct conf_draft *d, const char *text)
 {
-        _cleanup_(freep) char *copy = strdup(text);
         json_auto_t *edits = NULL;
+        char copy[1024];
 
+        assert_in_range(snprintf(copy, sizeof(copy), "%s", text), 0, sizeof(copy) - 1);
         for (char *c = copy; (c = strchr(c, '\''));)
                 *c = '"';
         edits = json_loads(copy, 0, NULL);
