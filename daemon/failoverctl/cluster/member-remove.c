@@ -192,8 +192,8 @@ static enum ctl_exit remove_block(struct run *r)
         r->c->options.json = false; /* the command's object is printed already */
         if (cluster_config_apply(r->c, edits) != CTL_YES)
                 fprintf(stderr,
-                        "failoverctl: warning: the files keep the block of %s; to remove it later, run: failoverctl config unset %s\n",
-                        name, option);
+                        "failoverctl: warning: the files keep the block of %s; leave it for a successor, or delete it on each node\n",
+                        name);
         r->c->options.json = is_json;
         return CTL_YES;
 }

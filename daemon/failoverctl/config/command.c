@@ -219,6 +219,8 @@ static enum ctl_exit check_standbys(struct ctl *c, const char *name, json_int_t 
         json_int_t n = 0;
         size_t i;
 
+        if (!ctl_is_good(&c->status))
+                return ctl_complain(c, &c->status);
         json_array_foreach(value_at(service, "nodes"), i, node)
                 n += problems_streams_from_master(service, node) &&
                      !problems_node_has(node, CONDITION_NEVER_SYNCHRONOUS);

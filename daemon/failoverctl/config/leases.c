@@ -28,7 +28,8 @@ static enum ctl_exit switch_over(struct ctl *c, const char *service)
                                 service);
         c->options.arguments[0] = service;
         c->options.n_arguments = 1;
-        c->options.yes = false; /* that was no consent to what a switchover may ask */
+        /* They were given for the change, and are no consent to what a switchover may cost. */
+        c->options.yes = c->options.force = false;
         exit_status = ctl_switchover(c);
         c->options = options;
         return exit_status;

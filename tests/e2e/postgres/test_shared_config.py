@@ -210,6 +210,15 @@ def test_block_of_a_member_comes_and_goes(lab):
     config(lab.db1, "undo", status=4, says="belongs to the member list")
 
 
+@pytest.mark.long
+@pytest.mark.spoils_lab
+def test_block_of_the_third_voter_stays_for_its_successor(lab):
+    lab.witness.stop()
+    said = lab.db1.ctl("member", "remove", "witness", "--yes")
+    check('member "witness"' in read(lab.db2), read(lab.db2))
+    check("the files keep the block of witness; leave it" in said, said)
+
+
 def is_proposed(state, value):
     return ((state.get("proposed") or {}).get("edits") or {}).get("service.orders.max_lag") == value
 
@@ -266,8 +275,11 @@ def test_etcd_needs_a_switchover_for_a_new_ttl(build, sandbox):
         config(lab.db1, "set", SERVICE + ".ttl=9s", status=1, says="only by a switchover")
         check(lab.master() == master and all("ttl = 9s" in in_force(node) for node in lab.databases()), files(lab))
         equal(service(lab.db1)["lease_ttl_ms"], 8000)
-        config(lab.db1, "set", SERVICE + ".ttl=9s", "--yes")
+        config(lab.db1, "set", SERVICE + ".ttl=9s", "--yes", "--force")
         check(lab.master() != master, "the master has stayed")
+        order = wait_for("the switchover's record", lambda: [
+            line for line in lab.db1.ctl("history", "--audit").splitlines() if "/switchover" in line], poll=0.2)
+        check("force" not in order[0], "--force was for the change, and not for this: " + order[0])
         equal(service(lab.db1)["lease_ttl_ms"], 9000)
 
 
