@@ -97,25 +97,13 @@ void api_put_config(const struct api *a, json_t *members)
 
 /* --- Changing */
 
-/* Takes @why. */
-static void refuse(struct http_request *r, json_t *why)
-{
-        api_reply_json(r, 409, json_pack("{s:o, s:b}", "error", why, "refused", 1));
-}
-
 static void on_written(struct call *c, const struct node_effect *answer)
 {
-        const struct store_result *result = answer->result;
-
-        if (answer->outcome != NODE_OK || !result)
-                api_reply_outcome(c->request, answer);
-        else if (result->error != STORE_OK)
-                refuse(c->request,
-                       json_string("somebody else has changed the configuration meanwhile"));
-        else
-                api_reply_json(c->request, HTTP_OK,
-                               c->data ? json_incref(c->data)
-                                       : json_pack("{s:o}", "id", api_json_u64(result->index)));
+        if (!api_reply_if_unwritten(c->request, answer, "the configuration"))
+                api_reply_json(
+                        c->request, HTTP_OK,
+                        c->data ? json_incref(c->data)
+                                : json_pack("{s:o}", "id", api_json_u64(answer->result->index)));
         call_end(c);
 }
 
@@ -173,10 +161,11 @@ void api_config_propose(struct api *a, struct http_request *r)
                         "send application/json of at most %d bytes, with the object \"edits\" of strings and nulls",
                         CONFIG_PROPOSED_BYTES_MAX);
         else if (find_member_on_1_2(a))
-                refuse(r,
-                       json_sprintf(
-                               "%s runs failoverd 1.2; upgrade it, or edit the files on each node",
-                               find_member_on_1_2(a)));
+                api_reply_refusal(
+                        r,
+                        json_sprintf(
+                                "%s runs failoverd 1.2; upgrade it, or edit the files on each node",
+                                find_member_on_1_2(a)));
         else if (other &&
                  json_object_size(value_at(body, "edits")) == 0) /* it has the same effect */
                 api_reply_json(r, HTTP_OK, json_pack("{s:O}", "id", value_at(other, "id")));
@@ -287,7 +276,8 @@ static void commit(struct api *a, struct http_request *r, const json_t *current,
         _cleanup_(freep) char *text = next_version(current, change_json(nodes, proposed, version));
 
         if (why || !text) {
-                refuse(r, why ? why : json_string("the change is too large; make it in parts"));
+                api_reply_refusal(
+                        r, why ? why : json_string("the change is too large; make it in parts"));
                 return;
         }
         describe_order(r, proposed);
@@ -312,13 +302,15 @@ void api_config_apply(struct api *a, struct http_request *r)
                                json_pack("{s:O, s:b}", "version", value_at(current, "version"),
                                          "changed", false));
         else if (id != integer_at(proposed, "id"))
-                refuse(r,
-                       json_string(
-                               "that proposal has expired, or somebody else has made another one"));
+                api_reply_refusal(
+                        r,
+                        json_string(
+                                "that proposal has expired, or somebody else has made another one"));
         else if (json_object_size(value_at(proposed, "edits")) == 0)
-                refuse(r, json_string("that proposal has no edits"));
+                api_reply_refusal(r, json_string("that proposal has no edits"));
         else if (integer_at(proposed, "replaces") != integer_at(current, "version"))
-                refuse(r, json_string("somebody else has changed the configuration meanwhile"));
+                api_reply_refusal(
+                        r, json_string("somebody else has changed the configuration meanwhile"));
         else
                 commit(a, r, current, proposed);
 }

@@ -138,6 +138,11 @@ void api_reply_text(struct http_request *r, int status, const char *text);
 /* 405 with the methods that are allowed, as "GET,HEAD". */
 void api_reply_not_allowed(struct http_request *r, const char *allowed);
 void api_reply_unknown_path(struct http_request *r);
+/* Takes @why. */
+void api_reply_refusal(struct http_request *r, json_t *why);
+/* Replies, and returns true, unless a conditional write of @what has succeeded. */
+bool api_reply_if_unwritten(struct http_request *r, const struct node_effect *answer,
+                            const char *what);
 /* The answer of the core was not "ok". */
 void api_reply_outcome(struct http_request *r, const struct node_effect *answer);
 

@@ -123,27 +123,11 @@ void api_settings(struct api *a, struct http_request *r, const struct api_target
 
 /* Changing. */
 
-/* Takes @why. */
-static void refuse(struct http_request *r, json_t *why)
-{
-        api_reply_json(r, 409, json_pack("{s:o, s:b}", "error", why, "refused", 1));
-}
-
 static void on_written(struct call *c, const struct node_effect *answer)
 {
-        const struct store_result *result = answer->result;
-
-        if (answer->outcome != NODE_OK || !result)
-                api_reply_outcome(c->request, answer);
-        else if (result->error == STORE_OK)
+        if (!api_reply_if_unwritten(c->request, answer, "the settings"))
                 api_reply_json(c->request, HTTP_OK,
-                               json_pack("{s:o}", "revision", api_json_u64(result->index)));
-        else if (result->error == STORE_TEST_FAILED || result->error == STORE_NODE_EXIST ||
-                 result->error == STORE_KEY_NOT_FOUND)
-                refuse(c->request, json_string("somebody else has changed the settings meanwhile"));
-        else
-                api_reply_error(c->request, HTTP_INTERNAL, "%s",
-                                store_error_message(result->error));
+                               json_pack("{s:o}", "revision", api_json_u64(answer->result->index)));
         call_end(c);
 }
 
@@ -206,7 +190,8 @@ void api_settings_propose(struct api *a, struct http_request *r, const struct ap
                 api_reply_error(r, HTTP_BADREQUEST, "send application/json with the string \"%s\"",
                                 sections[0]);
         else if (!store_lease(api_store(a), t->conf->name))
-                refuse(r, json_string("the service has never had a master: bootstrap it first"));
+                api_reply_refusal(
+                        r, json_string("the service has never had a master: bootstrap it first"));
         else
                 store_version(a, r, t, "proposed", body,
                               (struct store_key_command){ .has_ttl = true, .ttl = PROPOSAL_TTL });
@@ -254,7 +239,7 @@ void api_settings_apply(struct api *a, struct http_request *r, const struct api_
                       : json_string(
                                 "that proposal has expired, or somebody else has made another one");
         if (why)
-                refuse(r, why);
+                api_reply_refusal(r, why);
         else
                 store_version(a, r, t, "current", proposed,
                               (struct store_key_command){

@@ -50,13 +50,33 @@ void api_reply_unknown_path(struct http_request *r)
                 api_reply_text(r, HTTP_NOTFOUND, "404 page not found\n");
 }
 
+void api_reply_refusal(struct http_request *r, json_t *why)
+{
+        api_reply_json(r, 409, json_pack("{s:o, s:b}", "error", why, "refused", 1));
+}
+
+bool api_reply_if_unwritten(struct http_request *r, const struct node_effect *answer,
+                            const char *what)
+{
+        const struct store_result *result = answer->result;
+
+        if (answer->outcome != NODE_OK || !result)
+                api_reply_outcome(r, answer);
+        else if (result->error == STORE_OK)
+                return false;
+        else if (result->error == STORE_TEST_FAILED || result->error == STORE_NODE_EXIST ||
+                 result->error == STORE_KEY_NOT_FOUND)
+                api_reply_refusal(r, json_sprintf("somebody else has changed %s meanwhile", what));
+        else
+                api_reply_error(r, HTTP_INTERNAL, "%s", store_error_message(result->error));
+        return true;
+}
+
 void api_reply_outcome(struct http_request *r, const struct node_effect *answer)
 {
         switch (answer->outcome) {
         case NODE_REFUSED:
-                api_reply_json(r, 409,
-                               json_pack("{s:o, s:b}", "error", api_json_string(answer->text),
-                                         "refused", 1));
+                api_reply_refusal(r, api_json_string(answer->text));
                 return;
         case NODE_NO_QUORUM:
                 api_reply_json(
