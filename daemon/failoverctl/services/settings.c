@@ -67,14 +67,6 @@ static enum ctl_exit make_by_file(struct edit *e)
 static enum ctl_exit make_by_editor(struct edit *e)
 {
         _cleanup_(freep) char *text = settings_text_print(e->form, e->current);
-        const char *const argv[] = {
-                "sh",
-                "-c",
-                "eval \"${VISUAL:-${EDITOR:-$(command -v editor || echo vi)}}\" '\"$1\"'",
-                "sh",
-                e->draft,
-                NULL
-        };
         int fd;
 
         if (!e->ctl->options.yes && !isatty(STDIN_FILENO)) {
@@ -90,10 +82,7 @@ static enum ctl_exit make_by_editor(struct edit *e)
                 e->draft[0] = '\0';
                 return CTL_NO;
         }
-        if (run(argv) == 0)
-                return take_file(e, e->draft);
-        fputs("failoverctl: the editor has failed; set EDITOR\n", stderr);
-        return CTL_NO;
+        return ctl_run_editor(e->draft) ? take_file(e, e->draft) : CTL_NO;
 }
 
 static enum ctl_exit make_by_arguments(struct edit *e)
