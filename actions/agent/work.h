@@ -76,8 +76,8 @@ struct work {
         const char *const *environment;
         const char *preload; /* a library for the server of work_launch(); or NULL */
         const char *passfile; /* the only one to log in with; NULL: see passwords_find() */
-        const json_t *
-                service_settings; /* the current ones, once they have passed their trial; or NULL */
+        /* The current ones, once they have passed their trial; or NULL. */
+        const json_t *service_settings;
         uint64_t service_revision; /* of those */
         struct memory_guard *guard; /* during memory_guard_run() */
         bool runs_command; /* during work_run_command() */

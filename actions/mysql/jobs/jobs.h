@@ -76,8 +76,8 @@ struct findings {
         char package_warning[TEXT_SIZE]; /* what is wrong with the installed packages; or empty */
         bool knows_difference, differs; /* this standby from its master; see differences.c */
         bool knows_drift; /* the next is valid */
-        char drift
-                [TEXT_SIZE]; /* which settings differ from the upstream's, or why that is unknown; or empty */
+        /* Which settings differ from the upstream's, or why that is unknown; or empty. */
+        char drift[TEXT_SIZE];
         bool is_unreachable; /* the job could not log in */
         bool has_new_settings; /* the server has just got a version of the service's settings */
         bool knows_pending_restart; /* the next is valid */

@@ -18,9 +18,8 @@
 
 #define RECHECK (3600 * USEC_PER_SEC) /* of files that seem unchanged */
 
-enum {
-        DRIFT_NAMES_SIZE = FINDING_TEXT_SIZE / 2
-}; /* so that the advice behind them is not cut off */
+/* So that the advice behind the names is not cut off. */
+enum { DRIFT_NAMES_SIZE = FINDING_TEXT_SIZE / 2 };
 
 /* --- Settings */
 

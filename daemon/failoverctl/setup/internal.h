@@ -51,8 +51,8 @@ struct setup {
         struct setup_plan plan;
         struct setup_own own;
         const struct setup_kind *kind; /* of the plan's database; NULL for an address alone */
-        const char *
-                added; /* the service that "failoverctl add" brings to a running cluster; or NULL */
+        /* The service that "failoverctl add" brings to a running cluster; or NULL. */
+        const char *added;
         bool is_newcomer; /* one of the services of an invited machine, whose configuration is given */
 
         /* What a joining machine sees at its end. */

@@ -230,8 +230,8 @@ int rehearse_start(struct work *w, const char *name, bool loads_libraries)
         TRY(add_memory(&r));
         TRY(check_log_directory(&r));
         result = make_directory(w, dir) < 0 ? 0 : memory_guard_run(w, run, &r);
-        if (result ==
-            -ENOMEM) { /* the real server may have enough, once the running one has gone */
+        /* The real server may have enough, once the running one has gone. */
+        if (result == -ENOMEM) {
                 w->error[0] = '\0';
                 result = 0;
         }
