@@ -22,11 +22,15 @@ def test_clients_are_served_after_a_power_failure_has_torn_the_log(lab, replicat
     wait_protected(master)
     first = lab.write_on(master, unused_numbers())
     wait_for_writes(first)
+    # The standby could die with a commit that it has not acknowledged yet. It would lack nothing, and may take over.
+    first.stop()
+    wait_for("the last commit to end", lambda: "\tapp\t" not in master.sql("SHOW PROCESSLIST"), poll=0.1)
     name = master.sql("SHOW BINARY LOGS").split("\n")[-1].split()[0]
     begin = next(int(row.split("\t")[1]) for row in master.sql("SHOW BINLOG EVENTS IN '%s'" % name).split("\n")
                  if "\tGtid\t" in row)
     standby.die()
-    wait_for("a commit that waits", lambda: replication == "sync" or master.waits_for_standby(), poll=0.1)
+    last = lab.write_on(master, unused_numbers())
+    wait_for("a commit that the standby lacks", lambda: master.waits_for_standby() or last.acks(), poll=0.1)
     master.die()
     log = Path(master.data_dir, name)
     with log.open("ab") as file:
@@ -38,4 +42,4 @@ def test_clients_are_served_after_a_power_failure_has_torn_the_log(lab, replicat
     for writer in writers:
         wait_for_writes(writer)
     wait_protected(master)
-    equal(lab.missing([ack for writer in [first, *writers] for ack in writer.acks()]), [])
+    equal(lab.missing([ack for writer in [first, last, *writers] for ack in writer.acks()]), [])
