@@ -264,7 +264,8 @@ void account_campaign(struct failover *f, const struct failover_view *v)
         /* Our own promotion has failed, so this is still the change from the master before. */
         if (a->from[0] && v->holder == f->config.self)
                 return;
-        *a = (struct failover_account){ .departure = departure_of_holder(f, v) };
+        *a = (struct failover_account){ .from_epoch = v->epoch,
+                                        .departure = departure_of_holder(f, v) };
         words_print(a->from, sizeof(a->from), "%s", failover_member(&f->config, v->holder));
         a->certainty = certainty_of(f, v, a);
         a->has_emptied = cost_last_master_has_unlogged(f, v) && !f->change.starts_in_place;

@@ -52,6 +52,7 @@ enum failover_certainty {
 
 struct failover_account {
         char from[NAME_SIZE]; /* who held the lease before; empty if there is no account */
+        uint64_t from_epoch; /* of that lease; it is not stored, and 0 if the lease has stayed */
         struct failover_departure departure;
         enum failover_certainty certainty;
         char doubt

@@ -25,10 +25,37 @@ static void examine(const char *value, void *userdata)
                 found->latest = change;
 }
 
+static void search_history(const struct service_node *n, const struct node_service *s,
+                           struct search *found)
+{
+        char path[SERVICE_KEY_PATH_SIZE];
+
+        service_key_path(SERVICE_KEY_HISTORY, s->config.name, path);
+        backend_visit(n->node, path, examine, found);
+}
+
 /* A second write adds a second entry, so the first must have had its time to take effect. */
 static void postpone_check(const struct service_node *n, struct node_service *s)
 {
         s->changes.check_at = instant_after(n->now, 2 * n->config.request_timeout);
+}
+
+/*
+ * A node that follows itself may have taken over from another node under its previous lease, and have failed before it
+ * could record that. With synchronous replication, such a takeover has lost nothing unless an operator forced it.
+ */
+static void doubt_after_gap(const struct service_node *n, const struct node_service *s,
+                            struct failover_account *a)
+{
+        struct search found = { .wanted = "" };
+
+        if (a->certainty != CERTAINTY_SAME_NODE || sync_exists(&s->view.sync))
+                return;
+        search_history(n, s, &found);
+        if (found.latest.epoch == 0 || found.latest.epoch >= a->from_epoch)
+                return;
+        a->certainty = CERTAINTY_NONE;
+        words_print(a->doubt, sizeof(a->doubt), "how it got its previous lease is not on record");
 }
 
 static void write_pending(struct service_node *n, struct node_service *s)
@@ -51,6 +78,7 @@ void service_changes_add(struct service_node *n, struct node_service *s,
 
         words_print(change.node, sizeof(change.node), "%s", service_member_name(n, n->config.self));
         words_print(change.text, sizeof(change.text), "%s", f->text);
+        doubt_after_gap(n, s, &change.account);
         service_change_print(&change, s->changes.pending);
         write_pending(n, s);
 }
@@ -78,7 +106,6 @@ static void check_last_master(struct service_node *n, struct node_service *s,
 void service_changes_look(struct service_node *n, struct node_service *s)
 {
         struct search found = { .wanted = s->changes.pending };
-        char path[SERVICE_KEY_PATH_SIZE];
 
         if (failover_state(s->failover) != FAILOVER_MASTER)
                 return;
@@ -87,8 +114,7 @@ void service_changes_look(struct service_node *n, struct node_service *s)
         if (!instant_reached(s->changes.check_at, n->now))
                 return;
         s->changes.check_at = instant_after(n->now, CHECK_INTERVAL);
-        service_key_path(SERVICE_KEY_HISTORY, s->config.name, path);
-        backend_visit(n->node, path, examine, &found);
+        search_history(n, s, &found);
         if (found.has_wanted)
                 s->changes.pending[0] = '\0';
         if (s->changes.pending[0])

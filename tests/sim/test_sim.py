@@ -103,6 +103,11 @@ def test_seed_in_which_a_crash_during_a_switchover_hid_a_loss(build):
     simulate(build + "/sim", "--orders", "--seed", "1031", "--seconds", "60")
 
 
+@pytest.mark.parametrize("options", ["998 --fence", "1841"])
+def test_seed_in_which_a_failed_promotion_hid_a_loss(build, options):
+    simulate(build + "/sim", "--orders", "--seconds", "60", "--seed", *options.split())
+
+
 @pytest.mark.parametrize("options", ["9800063 --fence", "9900342"])
 def test_seed_in_which_orders_once_left_no_master(build, options):
     simulate(build + "/sim", "--orders", "--sync", "--seed", *options.split())
