@@ -24,6 +24,7 @@ import time
 from pathlib import Path
 
 import mysqls
+from closedlab import Closed
 from expect import kill_pids, now, run, wait_for
 from lab import timeline
 from managers import LIMIT, VENV, Failoverd, Patroni
@@ -41,8 +42,10 @@ LOAD_SECONDS = 10  # before each event
 ROW = "%-9s %-8s %-5s %-6s %-10s %5s %5s %7s %5s %7s %6s %9s %4s"
 
 
-def make_lab(kind, n_databases, build):
-    lab = kind.lab_class(build=build)
+def make_lab(kind, workload, n_databases, options):
+    """Today's failoverd runs with TLS and passwords, as it does by default. An earlier build need not know how."""
+    lab_class = type("Lab", (Closed, workload.lab_class), {}) if kind is Failoverd else workload.lab_class
+    lab = lab_class(build=options.earlier if kind is Earlier else options.build)
     lab.pace = 1
     if n_databases == 3:
         del lab.nodes["witness"]
@@ -143,7 +146,7 @@ def compare(kind, database, size, n_databases, options):
     modes = [mode for mode in MODES[n_databases] if mode in options.modes]
     if not modes:
         return
-    with make_lab(WORKLOADS[database], n_databases, options.earlier if kind is Earlier else options.build) as lab:
+    with make_lab(kind, WORKLOADS[database], n_databases, options) as lab:
         manager, work = kind(lab), WORKLOADS[database](lab, SIZES[size], options.rate)
         work.configure()
         manager.start()

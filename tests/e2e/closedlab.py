@@ -29,7 +29,7 @@ class Closed:
             wait_for("%s's engine" % node.name, lambda: "the engine is ready" in node.log())
         lines = failoverd(self.db1, "--init-ca")
         wait_for("a certificate", lambda: (self.db1.ctl_json("tls", "status") or {}).get("expires"))
-        for node in self.db2, self.witness:
+        for node in list(self.nodes.values())[1:]:
             failoverd(node, "--join", re.search(r"--join (\S+)", lines.split("on %s," % node.name)[1])[1])
         for node in self.nodes.values():
             wait_for("%s to have caught up" % node.name, lambda: "has caught up with the cluster" in node.log())
