@@ -123,9 +123,9 @@ def test_minimal_privileges_are_enough(w):
 def test_a_comparison_that_fails_is_a_finding(w):
     """The standby's own agent has a connection already, and gets no further one."""
     _, _, two, agent = w.pair()
-    two.sql("SET GLOBAL max_connections = 10")
     holders = [two.client("SELECT sleep(600)") for _ in range(12)]
-    wait_for("a full server", lambda: any(holder.poll() for holder in holders), poll=0.1)
+    wait_for("the clients", lambda: two.sql("SHOW PROCESSLIST").count("sleep(600)") == len(holders), poll=0.1)
+    two.sql("SET GLOBAL max_connections = 10")  # only now, so that no connection of the agent frees a place
     wait_for("the finding", lambda: any(
         finding["code"] == "settings_differ" and "cannot be compared" in finding["text"]
         for finding in agent.status().get("findings", [])), 120, 0.2)
