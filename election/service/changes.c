@@ -40,19 +40,34 @@ static void postpone_check(const struct service_node *n, struct node_service *s)
         s->changes.check_at = instant_after(n->now, 2 * n->config.request_timeout);
 }
 
+/* Who the history ends with, or NULL. See check_last_master() for an empty one. */
+static const char *last_master(const struct service_node *n, const struct node_service *s,
+                               const struct service_change *latest)
+{
+        return latest->epoch != 0
+                       ? latest->node
+                       : service_key_get(n, SERVICE_KEY_LAST_MASTER, s->config.name).text;
+}
+
 /*
  * A node that follows itself may have taken over from another node under its previous lease, and have failed before it
- * could record that. With synchronous replication, such a takeover has lost nothing unless an operator forced it.
+ * could record that. If the history ends with the node itself, the gap is more likely a second reboot during a recovery.
+ * That counts only without synchronous replication, where any master in between can have lost commits. An empty history
+ * has no epoch to show a gap.
  */
 static void doubt_after_gap(const struct service_node *n, const struct node_service *s,
                             struct failover_account *a)
 {
         struct search found = { .wanted = "" };
+        const char *last;
 
-        if (a->certainty != CERTAINTY_SAME_NODE || sync_exists(&s->view.sync))
+        if (a->certainty != CERTAINTY_SAME_NODE)
                 return;
         search_history(n, s, &found);
-        if (found.latest.epoch == 0 || found.latest.epoch >= a->from_epoch)
+        last = last_master(n, s, &found.latest);
+        if (!last || found.latest.epoch >= a->from_epoch)
+                return;
+        if (strcmp(last, a->from) == 0 && (found.latest.epoch == 0 || sync_exists(&s->view.sync)))
                 return;
         a->certainty = CERTAINTY_NONE;
         words_print(a->doubt, sizeof(a->doubt), "how it got its previous lease is not on record");
@@ -92,7 +107,7 @@ static void check_last_master(struct service_node *n, struct node_service *s,
 {
         const char *self = service_member_name(n, n->config.self);
         const char *named = service_key_get(n, SERVICE_KEY_LAST_MASTER, s->config.name).text;
-        const char *last = latest->epoch != 0 ? latest->node : named;
+        const char *last = last_master(n, s, latest);
 
         if (last && strcmp(last, self) != 0 && latest->epoch < s->view.epoch)
                 service_changes_add(n, s,

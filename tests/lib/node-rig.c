@@ -345,6 +345,10 @@ static void obey(struct bench *b, node_id node, const struct node_effect *e)
                 s->role = FAILOVER_ROLE_NONE;
                 s->writable = false;
                 break;
+        case FAILOVER_STEP_START:
+                s->state = FAILOVER_DATABASE_RUNNING;
+                s->role = FAILOVER_ROLE_STANDBY;
+                break;
         case FAILOVER_STEP_REJOIN:
                 s->state = FAILOVER_DATABASE_RUNNING;
                 s->role = FAILOVER_ROLE_STANDBY;

@@ -235,6 +235,58 @@ static void a_clock_that_is_behind_makes_up_no_length(void **state)
         bench_done(&b);
 }
 
+static void run_until(struct bench *b, node_id node, enum failover_state state)
+{
+        for (usec_t waited = 0; bench_view(b, node).state != state; waited += TICK) {
+                assert_true(waited < 10 * BENCH_TTL);
+                bench_forget(b);
+                bench_feed(b, node, (struct node_event){ .type = NODE_HANDS_STATUS });
+                bench_wait(b, TICK);
+        }
+}
+
+/* The account of a takeover is only in the memory of @node until it has been promoted. */
+static enum failover_certainty reboot_during_promotion(struct bench *b, node_id node)
+{
+        struct service_change change;
+
+        b->machines[node].endless = FAILOVER_STEP_PROMOTE;
+        run_until(b, node, FAILOVER_PROMOTING);
+        bench_stop(b, node);
+        b->machines[node].endless = FAILOVER_STEP_NONE;
+        bench_run(b, node, false);
+        run_until(b, node, FAILOVER_MASTER);
+        assert_true(service_change_parse(service_at(b, node)->changes.pending, &change));
+        return change.account.certainty;
+}
+
+static void a_reboot_of_the_successor_does_not_hide_commits_that_skipped_it(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        (void)snprintf(b.machines[1].status.escape, sizeof(b.machines[1].status.escape),
+                       "a setting skips the standby");
+        run(&b, BENCH_TTL, OBEYS);
+        bench_stop(&b, 1);
+        assert_int_equal(reboot_during_promotion(&b, 2), CERTAINTY_NONE);
+        bench_done(&b);
+}
+
+static void a_master_that_reboots_twice_raises_no_doubt(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        bench_stop(&b, 2);
+        bench_stop(&b, 1);
+        bench_run(&b, 1, false);
+        assert_int_equal(reboot_during_promotion(&b, 1), CERTAINTY_SAME_NODE);
+        bench_done(&b);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -249,6 +301,8 @@ int main(void)
                 cmocka_unit_test(
                         asynchronous_replication_leaves_no_record_and_the_next_one_begins_unprotected),
                 cmocka_unit_test(a_clock_that_is_behind_makes_up_no_length),
+                cmocka_unit_test(a_reboot_of_the_successor_does_not_hide_commits_that_skipped_it),
+                cmocka_unit_test(a_master_that_reboots_twice_raises_no_doubt),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
