@@ -10,6 +10,7 @@ import re
 import sys
 from urllib.parse import quote
 
+from closedlab import Closed
 from expect import kill_pids, wait_for
 from harness import isolation
 from lab import SERVICE
@@ -98,14 +99,20 @@ def failovers(build):
             shoot(lab, "top-" + name, width=800, height=515)
 
 
+class ClosedPageLab(Closed, PageLab):
+    def status(self, node=None):
+        return (node or self.witness).ctl_json("status")
+
+
 def readme(build):
-    """A master dies and returns, with synchronous replication and the default times. It also prints what the manual
-    quotes."""
-    with PageLab(build, profile="lan", options="replication = sync") as lab:
+    """A master dies and returns, with the default settings. It also prints what the manual quotes."""
+    with ClosedPageLab(build, profile="lan", options="replication = sync") as lab:
         master, _ = lab.start_pair().wait_well()
         wait_protected(master)
         page = lab.browser
-        page.open(lab.witness)
+        page.driver.execute_cdp_cmd("Security.setIgnoreCertificateErrors", {"ignore": True})  # the cluster's own CA
+        page.driver.get("https://%s:4001/ui" % lab.witness.address)
+        page.sign_in(lab.token("alice", "read"))
         print("$ failoverctl status", lab.witness.ctl("status", check=False), sep="\n")
         master.die()
         page.sees("#verdict", "without a commit", "No acknowledged commit was lost", "1 critical problem.")
