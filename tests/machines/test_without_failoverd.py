@@ -8,6 +8,17 @@ from machines.test_rolling_reboot import mariadb_pair
 
 pytestmark = [*MARKS, pytest.mark.long]
 
+# What the manual asks for. These machines have no network manager.
+NETWORK_CONFIGURATION = """[Unit]
+Before=network.target
+Wants=network.target
+[Service]
+Type=oneshot
+ExecStart=/bin/ip address add %s/32 dev lo
+[Install]
+WantedBy=multi-user.target
+"""
+
 
 def test_kept_master_notices_no_stop_and_no_restart(pair):
     primary, standby = pair.wait_whole()
@@ -31,7 +42,6 @@ def remove_and_reboot(lab, service, unit, address, client):
         lab.db1.begin_reboot()
         lab.db1.finish_reboot()
         lab.db1.wait_up()
-        lab.db1.run("ip", "address", "add", address + "/32", "dev", "lo")
         wait_for_a_write()
 
     def wait_for_a_write():
@@ -43,6 +53,8 @@ def remove_and_reboot(lab, service, unit, address, client):
         assert "runs under " + unit in machine.run("failoverctl", "remove", service, "--yes")
         machine.run("systemctl", "restart", unit)
     wait_for_a_write()
+    lab.db1.write("/etc/systemd/system/address.service", NETWORK_CONFIGURATION % address)
+    lab.db1.run("systemctl", "enable", "address")
     reboot()
     lab.db1.run("apt-get", "purge", "-y", "-q", "failoverd")
     lab.db1.run("rm", "-r", "/var/lib/failoverd")

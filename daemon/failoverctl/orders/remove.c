@@ -132,7 +132,8 @@ static enum ctl_exit hand_back(struct run *r)
         else if (!r->c->options.json)
                 printf("The database runs under %s.\n", unit);
         if (is_primary && s->n_vips > 0)
-                fputs("failoverctl: warning: the virtual IPs do not survive a reboot; add them to this machine's network configuration\n",
+                fputs("failoverctl: warning: the virtual IPs do not survive a reboot; add them to this machine's network "
+                      "configuration, so that they are there before the database starts\n",
                       stderr);
         (void)json_object_set_new(r->notes, "restarted_primary",
                                   json_boolean(is_primary && unit[0]));
