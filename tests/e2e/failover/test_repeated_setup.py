@@ -106,6 +106,7 @@ def test_a_clone_that_a_restart_has_interrupted_ends_and_can_be_repeated(lab):
     wait_for("the base backup", lambda: primary.sql("SELECT pid FROM pg_stat_progress_basebackup"), poll=0.1)
     repeated = in_background(standby, "clone", SERVICE, "--if-needed")
     assert "joining" in repeated.stdout.readline()
+    assert any(" s  " in line for line in repeated.stdout)  # it shows progress, so it has made its plan
     kill_pids([repeated.pid], signal.SIGSTOP)  # so that the member ends the record before this can take it over
     standby.stop()
     standby.start()
