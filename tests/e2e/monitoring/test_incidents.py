@@ -357,6 +357,7 @@ def test_no_test_commit_is_written_if_nothing_may_be_lost(lab):
 
 @pytest.mark.long
 @pytest.mark.own_lab
+@pytest.mark.asynchronous  # under sync it can no longer be promoted anyway, and the new order needs its test commit
 def test_a_standby_that_leaves_causes_no_test_commit_with_archive_timeout(lab):
     primary, standby = lab.wait_whole()
     for node in (standby, primary):
