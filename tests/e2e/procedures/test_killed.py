@@ -154,7 +154,7 @@ def test_a_secession_is_continued_only_once_it_has_happened(sandbox, build):
 
         Command(new, command, "after", 2).expect(-signal.SIGKILL, "/v1/secede")
         assert '"failoverctl %s"' % command in problems_of(new, "procedure_unfinished")[0]["advice"]
-        for moment in ("before", 1), ("after", 1), ("before", 3), ("after", 3):
+        for moment in ("before", 1), ("after", 1), ("after", 2), ("before", 3):
             Command(new, command, *moment).expect(-signal.SIGKILL, "continuing")
         Command(new, command).expect(0, "continuing", "Keep the former members off")
         assert new.is_primary() and not problems_of(new, "procedure_")
