@@ -422,8 +422,13 @@ bool row_writer_put(struct row_writer *r, char *lines, struct buffer *ret)
         size_t begin = ret->n;
 
         find_columns(r, lost_rows_table_of(first));
-        /* With other numbers, the table has hidden columns, or the log leaves some out. */
-        if (!read_row(lines, row) || row->n_columns != r->n_columns || r->n_columns == 0)
+        if (!read_row(lines, row))
+                return false;
+        /* MariaDB 11 may not log generated columns, which no statement names anyway. */
+        while (row->n_columns < r->n_columns && is_true(r->columns[row->n_columns], IS_GENERATED))
+                row->n_columns++;
+        /* With other numbers, the table has hidden columns, or the log leaves more out. */
+        if (row->n_columns != r->n_columns || r->n_columns == 0)
                 return false;
         buffer_put_text(ret, verb);
         if (verb[0] != 'D' && put_assignments(&s, " SET ", row->after) == 0)
