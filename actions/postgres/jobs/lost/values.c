@@ -17,6 +17,8 @@ static const char copy_head[19] = "PGCOPY\n\377\r\n";
 
 /* A line is a statement. Nothing is committed, because another database may have other types under the same OIDs. */
 static const char print_sql[] =
+        /* Newer minor releases stamp a composite value with the version of its type, which our copy of the type lacks. */
+        "SELECT set_config(name, 'disabled', true) FROM pg_settings WHERE name = 'composite_type_mismatch'\n"
         "CREATE FUNCTION pg_temp.print(bytea) RETURNS cstring LANGUAGE internal AS 'array_out'\n"
         "CREATE TEMPORARY TABLE lost (n bigint, value bytea)\n"
         "COPY lost FROM 'values.%" PRIu32 "' (FORMAT binary)\n"
