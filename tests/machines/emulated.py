@@ -3,6 +3,7 @@
 import re
 import shlex
 import subprocess
+import time
 
 from expect import run
 from machines.debian import ENVIRONMENT
@@ -58,6 +59,7 @@ class Emulated(SerialShell):
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, start_new_session=True)
         self.raise_priority(-10)
         self.read_until("ready")
+        self.run("date", "-s", "@%.3f" % time.time())  # its hardware clock has whole seconds, and failoverd would warn
 
     def run(self, *words, check=True, timeout=None):
         return self.shell(shlex.join([*ENVIRONMENT, *words]), check)
