@@ -51,9 +51,9 @@ static const char *last_master(const struct service_node *n, const struct node_s
 
 /*
  * A node that follows itself may have taken over from another node under its previous lease, and have failed before it
- * could record that. If the history ends with the node itself, the gap is more likely a second reboot during a recovery.
- * That counts only without synchronous replication, where any master in between can have lost commits. An empty history
- * has no epoch to show a gap.
+ * could record that. So a history that ends with another node raises a doubt. If it ends with this node, the likely cause
+ * is a second reboot during a recovery. Then only asynchronous replication raises one, because any master in between can
+ * have lost commits, and only if the history still has an entry whose epoch shows the gap.
  */
 static void doubt_after_gap(const struct service_node *n, const struct node_service *s,
                             struct failover_account *a)
